@@ -149,6 +149,9 @@ func (h *History) Answer(text []byte, maxBytes int) []byte {
 type pageWriter struct {
 	lines []byte
 	room  int
+	// advances reports whether the page has something that the next one will not repeat. Until then, a line of any
+	// size fits. The description of the running process does not count, because each page has a new one.
+	advances bool
 	// full reports whether something was left out.
 	full bool
 }
@@ -158,7 +161,7 @@ type pageWriter struct {
 func (h *History) writeProcess(page *pageWriter, p *process, whole storedProcess, after uint64) {
 	closing := appendEntry(nil, &entry{Process: &whole})
 	fits := func(line []byte) bool {
-		return len(page.lines) == 0 || len(page.lines)+len(line)+len(closing) <= page.room
+		return !page.advances || len(page.lines)+len(line)+len(closing) <= page.room
 	}
 	if !fits(nil) {
 		page.full = true
@@ -176,9 +179,10 @@ func (h *History) writeProcess(page *pageWriter, p *process, whole storedProcess
 			break
 		}
 		page.lines = append(page.lines, line...)
-		after = r.sequence
+		after, page.advances = r.sequence, true
 	}
 	page.lines = append(page.lines, closing...)
+	page.advances = page.advances || p != h.running
 }
 
 // recordAfter returns the first record of p within a range of sequence numbers, or nil.

@@ -228,6 +228,21 @@ func TestRecordThatExceedsAPageStillArrives(t *testing.T) {
 	b.expect(t, "1@a 2@a")
 }
 
+// The peer's own process comes first, and has a new description for each page.
+func TestRecordThatExceedsAPageArrivesThroughAThirdNode(t *testing.T) {
+	t.Parallel()
+	a, b, c := startAt(t, "a", 1<<20, nil), startAt(t, "b", 1<<20, nil), startAt(t, "c", 1<<20, nil)
+	a.record("1", "2")
+	b.copyFrom(a)
+
+	for _, want := range []bool{true, false} {
+		if more, _ := c.Take(b.Answer(c.Question(), 1)); more != want {
+			t.Errorf("the peer has more: %t, want %t", more, want)
+		}
+	}
+	c.expect(t, "1@a 2@a")
+}
+
 func TestQuestionWithoutNewsReadsNoShelf(t *testing.T) {
 	t.Parallel()
 	a, b := startAt(t, "a", 1<<20, nil), startAt(t, "b", 1<<20, nil)

@@ -14,6 +14,9 @@ import (
 // pageBytes fits a few records, so that faults strike in the middle of a copy.
 const pageBytes = 4 << 10
 
+// maxPages is far more than the history of any seed needs.
+const maxPages = 50_000
+
 // historySources returns the peers that could answer the process now.
 func (p *process) historySources() (peers []*process) {
 	canRun := func(q *process) bool { return q != nil && !q.dead && !q.host.paused && len(q.blocked) == 0 }
@@ -53,7 +56,11 @@ func (p *process) copyHistory() {
 func (w *world) checkCopies() {
 	for _, h := range w.hosts {
 		for _, peer := range h.proc.historySources() {
-			for h.proc.copyPage(peer) {
+			for pages := 0; h.proc.copyPage(peer); pages++ {
+				if pages == maxPages {
+					w.fail("true-history", "%s never finishes its copy from %s", h.name, peer.host.name)
+					return
+				}
 			}
 
 			copies := h.proc.recordsByName()

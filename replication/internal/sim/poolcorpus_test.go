@@ -27,6 +27,8 @@ func TestPoolCorpus(t *testing.T) {
 
 // poolCorpus holds the seeds that have found bugs in a run with pools.
 var poolCorpus = map[uint64]Options{
+	// The description of a peer's own process left no room for the next line, on every page of the history.
+	160254884024440: quorumWithPools,
 	// All nodes stopped just after a handoff, and the former active node saved last.
 	191603565576088: sharedWithPools,
 	// Both sides of a partition granted one acquire.
