@@ -18,7 +18,7 @@ func FollowTZ() {
 		return
 	}
 	if zone, err := fromRule(rule); err == nil {
-		time.Local = zone
+		*time.Local = *zone // The pointer must stay, because a timer that a library has started reads it.
 	}
 }
 
