@@ -62,12 +62,14 @@ func TestProcessNestedRunDoesNotStartUnderALostLock(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	for name, successor := range map[string]string{"free": "true", "taken": "$caddylock acquire taken >/dev/null"} {
-		// The job ignores TERM, so it stands for one that the signal has not reached yet.
+		// The job pauses the outer run, so it stands for one that the signal has not reached yet.
 		job := s.writeExecutable("job-"+name, `trap '' TERM
+			kill -STOP $PPID
 			$caddylock release "$LOCK_KEY" "$LOCK_TOKEN"
 			`+successor+`
 			$caddylock run cap --at-least 1h -- echo ran
-			echo "exit $?"`)
+			echo "exit $?"
+			kill -CONT $PPID`)
 		stdout, stderr, _ := s.finish(s.caddylock("run", name, "--lease", "1h", "--grace", "5m", "--", job))
 
 		if stdout != "exit 79\n" || !strings.Contains(stderr, `the enclosing run has lost "`+name) {
