@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
@@ -33,9 +34,9 @@ func first(text string, checks ...check) string {
 
 // matching returns a check for a regular expression. The advice follows the matched text.
 func matching(pattern, advice string) check {
-	re := regexp.MustCompile(pattern)
+	re := sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) }) // A command needs few of them.
 	return func(text string) string {
-		if found := re.FindString(text); found != "" {
+		if found := re().FindString(text); found != "" {
 			return "'" + strings.TrimSpace(found) + "' " + advice
 		}
 		return ""

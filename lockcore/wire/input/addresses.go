@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"regexp"
 	"strconv"
 	"strings"
 )
@@ -203,12 +202,12 @@ func splitHostPort(addr string) (host, port string, err error) {
 }
 
 // hostPattern matches a host name of any length. A bound in the pattern would cost every start a millisecond.
-var hostPattern = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_.-]*[A-Za-z0-9_.])?$`)
+var hostPattern = lazyRegexp(`^[A-Za-z0-9_]([A-Za-z0-9_.-]*[A-Za-z0-9_.])?$`)
 
 const maxHostLength = 253
 
 // ipv4Pattern matches text that can only be meant as an IPv4 address.
-var ipv4Pattern = regexp.MustCompile(`^[0-9]+\.[0-9.]*$`)
+var ipv4Pattern = lazyRegexp(`^[0-9]+\.[0-9.]*$`)
 
 // checkHost returns advice for an invalid host, or "" for a valid one.
 func checkHost(host string) string {
@@ -216,9 +215,9 @@ func checkHost(host string) string {
 		return ""
 	}
 	switch {
-	case ipv4Pattern.MatchString(host):
+	case ipv4Pattern().MatchString(host):
 		return "the host is not a valid IPv4 address; write four numbers up to 255, such as 10.0.0.1:" + DefaultPort
-	case len(host) > maxHostLength || !hostPattern.MatchString(host):
+	case len(host) > maxHostLength || !hostPattern().MatchString(host):
 		return "the host is neither a name nor an IP address; " + addressAdvice
 	}
 	return ""

@@ -3,7 +3,6 @@ package input
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 )
@@ -12,7 +11,7 @@ import (
 var timeLayouts = []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02 15:04:05Z07:00"}
 
 // dateLike matches text that is safe to quote in an error, because it looks like a date.
-var dateLike = regexp.MustCompile(`^[0-9TZ:+ ./-]{1,40}$`)
+var dateLike = lazyRegexp(`^[0-9TZ:+ ./-]{1,40}$`)
 
 const dateAdvice = "write the last day, such as 2027-03-31, or a time with its zone, such as 2027-03-31T12:00:00Z"
 
@@ -28,7 +27,7 @@ func End(text string) (time.Time, error) {
 			return end.UTC(), nil
 		}
 	}
-	if !dateLike.MatchString(text) {
+	if !dateLike().MatchString(text) {
 		return time.Time{}, errors.New("expected a date; " + dateAdvice)
 	}
 	return time.Time{}, fmt.Errorf("'%s' is not a valid date; %s", text, dateAdvice)

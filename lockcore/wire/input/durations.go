@@ -3,7 +3,6 @@ package input
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 )
@@ -67,13 +66,13 @@ func Duration(text string) (time.Duration, error) {
 }
 
 var (
-	bareNumber    = regexp.MustCompile(`^[+-]?[0-9]*\.?[0-9]+$`)
-	clockTime     = regexp.MustCompile(`^[0-9]+(:[0-9]+)+$`)
-	date          = regexp.MustCompile(`^[0-9]{4}-[0-9]{2}-[0-9]{2}`)
-	commaInNumber = regexp.MustCompile(`[0-9],[0-9]`)
-	thousands     = regexp.MustCompile(`[1-9][0-9]*,[0-9]{3}([^0-9]|$)`)
+	bareNumber    = lazyRegexp(`^[+-]?[0-9]*\.?[0-9]+$`)
+	clockTime     = lazyRegexp(`^[0-9]+(:[0-9]+)+$`)
+	date          = lazyRegexp(`^[0-9]{4}-[0-9]{2}-[0-9]{2}`)
+	commaInNumber = lazyRegexp(`[0-9],[0-9]`)
+	thousands     = lazyRegexp(`[1-9][0-9]*,[0-9]{3}([^0-9]|$)`)
 	// lastNumber matches a duration whose last number has no unit, and captures the unit before it.
-	lastNumber = regexp.MustCompile(`^[^a-z]*(?:[a-z]+[0-9. ]+)*?([a-z]+) *([0-9.]*[0-9])$`)
+	lastNumber = lazyRegexp(`^[^a-z]*(?:[a-z]+[0-9. ]+)*?([a-z]+) *([0-9.]*[0-9])$`)
 )
 
 // smallerUnit maps a unit to the one that people leave out after it, as in 1h30.
@@ -83,7 +82,7 @@ var smallerUnit = map[unit]string{units["w"]: "d", units["d"]: "h", units["h"]: 
 // digits and unit.
 func CommaError(text string) error {
 	fraction := strings.ReplaceAll(text, ",", ".")
-	if thousands.MatchString(text) {
+	if thousands().MatchString(text) {
 		return fmt.Errorf("it has a comma in it; write %s, or %s if you mean a fraction", strings.ReplaceAll(text, ",", ""), fraction)
 	}
 	return fmt.Errorf("it has a comma in it; write a point, such as %s", fraction)
@@ -92,15 +91,15 @@ func CommaError(text string) error {
 // checkForm returns an error if text is written in another notation, or ends in a number without a
 // unit. It suggests the whole duration that the user probably meant.
 func checkForm(text string) error {
-	last := lastNumber.FindStringSubmatch(text)
+	last := lastNumber().FindStringSubmatch(text)
 	switch {
-	case bareNumber.MatchString(text) && strings.Trim(text, "+-0.") != "":
+	case bareNumber().MatchString(text) && strings.Trim(text, "+-0.") != "":
 		return fmt.Errorf("it needs a unit: write %ss for seconds", text)
-	case commaInNumber.MatchString(text):
+	case commaInNumber().MatchString(text):
 		return CommaError(text)
-	case date.MatchString(text):
+	case date().MatchString(text):
 		return errors.New("it is a date; write a length of time, such as 12h")
-	case clockTime.MatchString(text):
+	case clockTime().MatchString(text):
 		return errors.New("it has colons in place of units; write units, such as 1h30m or 1m30s")
 	case last != nil && smallerUnit[units[last[1]]] != "":
 		return fmt.Errorf("%s needs a unit: write %s%s", last[2], text, smallerUnit[units[last[1]]])

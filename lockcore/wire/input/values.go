@@ -22,7 +22,7 @@ func Value(name, text string) string {
 }
 
 // comments matches a comment to the end of its line.
-var comments = regexp.MustCompile(`(?m)(^|\s)(#|//[ \t]|;[ \t]).*`)
+var comments = lazyRegexp(`(?m)(^|\s)(#|//[ \t]|;[ \t]).*`)
 
 // Token is like [Value] for an access token or its hash, and also removes comments. A single word
 // is never a comment, because a token may begin with #.
@@ -31,7 +31,7 @@ func Token(name, text string) string {
 	if !strings.ContainsAny(value, " \t\n") {
 		return value
 	}
-	return unquote(trim(comments.ReplaceAllString(value, "")))
+	return unquote(trim(comments().ReplaceAllString(value, "")))
 }
 
 // decodeFile is like [Decode], and also converts all line endings to LF.
@@ -52,12 +52,12 @@ func DecodePEM(file []byte) []byte {
 }
 
 // secretAssignment matches the start of a line that sets a secret. A path may end in such a name.
-var secretAssignment = regexp.MustCompile(`(LOCK_(?:ACCESS_TOKEN|SECRET))["']?[\s=:]`)
+var secretAssignment = lazyRegexp(`(LOCK_(?:ACCESS_TOKEN|SECRET))["']?[\s=:]`)
 
 // CheckNoSecret fails if a value has swallowed the line of a secret, as happens when an environment file
 // loses its line ends. Call it before any message can quote the value. Its error follows the setting's name.
 func CheckNoSecret(value string) error {
-	found := secretAssignment.FindStringSubmatch(trim(value))
+	found := secretAssignment().FindStringSubmatch(trim(value))
 	if found == nil {
 		return nil
 	}
