@@ -52,6 +52,21 @@ func TestUnknownTimesAreThoseThatNoAnsweringNodeHas(t *testing.T) {
 	}
 }
 
+func TestActiveNodeThatIsNoPeerHasLeftTheCluster(t *testing.T) {
+	t.Parallel()
+	periods := []adminapi.Period{{From: time.Unix(1, 0), Until: time.Unix(5, 0), Node: "b"}, {From: time.Unix(5, 0), This: true}}
+	for askedAll, want := range map[bool]string{true: "b was active and has left the cluster", false: "b was active and was not asked"} {
+		times := timeline{askedAll: askedAll}
+		times.add("a", &adminapi.Coverage{Periods: periods})
+		var coverage adminapi.Coverage
+		times.complete(&coverage)
+
+		if got := coverage.Unknown; len(got) != 2 || got[1].Text != want {
+			t.Errorf("got %+v, want the time before and %q", got, want)
+		}
+	}
+}
+
 func TestChartHasThePointsOfWhicheverNodeWasActive(t *testing.T) {
 	t.Parallel()
 	point := func(second int64, active bool) adminapi.Point {

@@ -58,7 +58,11 @@ func TestEveryNodeKeepsTheHistoryThroughADeathAndTheReplacementOfAllNodes(t *tes
 				addrs = append(addrs[1:], added)
 			}
 			r.expectHistories(addrs, want)
-			r.expect(as("billing", "caddylock history"), "^caddylock history: unknown .* was active and has left the cluster")
+			// A removed node leaves an unknown moment only if no copy has followed its handoff.
+			printed := r.run(as("billing", "caddylock history"))
+			if !strings.Contains(printed, "caddylock history: unknown ") || strings.Contains(printed, "was not asked") {
+				t.Errorf("got\n%s\nwant the unknown time of the death, and no removed node that was not asked", printed)
+			}
 
 			r.eraseHistory(addrs)
 			for _, addr := range addrs { // The erasure reaches the file, and outlasts a restart.
