@@ -3,7 +3,6 @@
 import asyncio
 import queue
 import threading
-from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import suppress
 from typing import Any
@@ -39,11 +38,10 @@ class Replica:
         self.errors: list[Exception] = []
         self.outcome: Future[None] = Future()
         self.stubborn = stubborn
-        self._stop: Future[Callable[[], object]] = Future()
+        self._stop_is_due = False
         options = {"interval": BRIEF, "on_error": self.errors.append, **options}
         if group.kind == "threads":
             self.spread = Spread(group.server.client(), "g", keys, **options)
-            self._stop.set_result(lambda: threading.Thread(target=self.spread.stop).start())
         else:
             self.spread = AsyncSpread(group.server.aio_client(), "g", keys, **options)
         threading.Thread(target=self._run, daemon=True).start()
@@ -59,9 +57,14 @@ class Replica:
             self.outcome.set_exception(error)
 
     async def _run_in_loop(self) -> None:
-        loop = asyncio.get_running_loop()
-        self._stop.set_result(lambda: asyncio.run_coroutine_threadsafe(self.spread.stop(), loop))
+        self._stopper = asyncio.create_task(self._stop_when_due())
         await self.spread.run(self._work_in_loop)
+
+    async def _stop_when_due(self) -> None:
+        # The loop closes as soon as the replica ends, so another thread cannot safely call into it.
+        while not self._stop_is_due:
+            await asyncio.sleep(BRIEF)
+        await self.spread.stop()
 
     def _work(self, term: Term) -> None:
         self.jobs.append(job := Job(term))
@@ -96,12 +99,14 @@ class Replica:
         return sorted(self.running(), key=lambda job: job.term.token)
 
     def begin_stop(self) -> None:
-        self._stop.result(PATIENCE)()
+        if isinstance(self.spread, Spread):
+            threading.Thread(target=self.spread.stop).start()
+        else:
+            self._stop_is_due = True
 
     def stop(self) -> None:
         self.stubborn = False
-        if not self.outcome.done():
-            self.begin_stop()
+        self.begin_stop()
         self.outcome.exception(PATIENCE)
 
 
