@@ -274,6 +274,29 @@ func TestPowerLossDuringAMigrationChangesNothing(t *testing.T) {
 	}
 }
 
+// A stored doubt changes the manifest as soon as the files are open. The missing manifest is a reason to wait, so
+// none may reach the disk before it has that wait.
+func TestCrashDuringASlowStartKeepsTheWait(t *testing.T) {
+	t.Parallel()
+	recorded := recordedImages(t, "notes/unmerged/2")["e39e70a7/notes/unmerged/2"]
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := recorded.host(t)
+		// The start stores the last grants before it judges the files.
+		h.Options.Monitor = &replication.Monitor{"job": time.Hour}
+		var crashes []image
+		h.Storage.BeforeWrite = func() {
+			synctest.Wait()
+			crashes = append(crashes, h.image())
+		}
+		h.start()
+		h.Storage.BeforeWrite = nil
+
+		if got := crashes[0].outcome(t); !strings.HasSuffix(got, "waits: true") {
+			t.Errorf("got %s", got)
+		}
+	})
+}
+
 func TestLoadingNodeHoldsAStartingPeerBack(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {

@@ -28,6 +28,7 @@ func journalingStore(t *testing.T, dir journal.Dir) (s *Store, goroutines *atomi
 	s.Journal.log = new(oplog.Log)
 	_, err := s.Open(t.Context(), dir, journal.Budget{})
 	must(t, err)
+	s.Start()
 	return s, goroutines
 }
 

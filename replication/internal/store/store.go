@@ -64,6 +64,7 @@ func New(e *env.Env, set *shards.Set, log *oplog.Log) *Store {
 	file := new(manifestFile)
 	recorder := &Recorder{OnChange: func() {}, env: e, shards: set, log: log, manifest: file}
 	file.saveSoon = recorder.maintainSoon
+	recorder.maintenanceDue.Store(true) // Start does the first one. An earlier save would hide why the node must wait.
 	return &Store{
 		Journal: recorder, Doubts: &Doubts{OnBegin: func(time.Time, string) {}, env: e, manifest: file},
 		env: e, shards: set, manifest: file, boundRequested: make(chan struct{}, 1),
