@@ -12,13 +12,16 @@ import (
 )
 
 // FollowTZ changes the zone of the whole process. Call it before the flags are parsed, because --until reads the zone.
-func FollowTZ() {
-	rule := strings.TrimSpace(strings.TrimPrefix(os.Getenv("TZ"), ":"))
-	if rule == "" || rule == "UTC" || time.Local.String() != "UTC" {
+func FollowTZ() { follow(time.Local, os.Getenv("TZ")) }
+
+func follow(local *time.Location, tz string) {
+	rule := strings.TrimSpace(strings.TrimPrefix(tz, ":"))
+	isPinned := local == time.UTC // Another plugin can do that.
+	if rule == "" || rule == "UTC" || isPinned || local.String() != "UTC" {
 		return
 	}
 	if zone, err := fromRule(rule); err == nil {
-		*time.Local = *zone // The pointer must stay, because a timer that a library has started reads it.
+		*local = *zone // The pointer must stay, because a timer that a library has started reads it.
 	}
 }
 

@@ -28,3 +28,13 @@ func TestPOSIXRuleGivesTheTimesOfDate(t *testing.T) {
 		}
 	}
 }
+
+func TestRuleShiftsAnUnknownLocalZoneButNeverUTC(t *testing.T) {
+	t.Parallel()
+	for local, want := range map[*time.Location]int{time.FixedZone("UTC", 0): 9, time.UTC: 0} {
+		follow(local, "JST-9")
+		if name, offset := time.Now().In(local).Zone(); offset != want*3600 {
+			t.Errorf("got %s at %d s, want %d h", name, offset, want)
+		}
+	}
+}
