@@ -160,8 +160,8 @@ func TestJournalStaysUnsyncedOverAReload(t *testing.T) {
 			next := h.image().withoutPower().host(t)
 			next.reboots++
 			remove(next.disk, missing)
-			if next.start().Node.Status().Doubt == nil {
-				t.Errorf("with %s missing, the power loss is not reported", missing)
+			if !next.start().Node.Status().Doubt.Waits() {
+				t.Errorf("with %s missing, the node does not wait after the power loss", missing)
 			}
 		}
 	})
@@ -274,27 +274,47 @@ func TestPowerLossDuringAMigrationChangesNothing(t *testing.T) {
 	}
 }
 
-// A stored doubt changes the manifest as soon as the files are open. The missing manifest is a reason to wait, so
-// none may reach the disk before it has that wait.
+// crashedBeforeTheVerdict returns what a start leaves that crashes after it has opened the files, and has let
+// its background work run.
+func (i image) crashedBeforeTheVerdict(t *testing.T) image {
+	h := i.host(t)
+	defer h.Kill()
+	// The start stores the last grants before it judges the files.
+	h.Options.Monitor = &replication.Monitor{"job": time.Hour}
+	var crashed image
+	h.Storage.BeforeWrite = sync.OnceFunc(func() {
+		synctest.Wait()
+		crashed = h.image()
+	})
+	h.start()
+	return crashed
+}
+
+// Both starts find a stored doubt, which asks for a save, and a manifest that is itself a reason to wait.
 func TestCrashDuringASlowStartKeepsTheWait(t *testing.T) {
 	t.Parallel()
-	recorded := recordedImages(t, "notes/unmerged/2")["e39e70a7/notes/unmerged/2"]
-	hosttest.Bubble(t, func(t *testing.T) {
-		h := recorded.host(t)
-		// The start stores the last grants before it judges the files.
-		h.Options.Monitor = &replication.Monitor{"job": time.Hour}
-		var crashes []image
-		h.Storage.BeforeWrite = func() {
-			synctest.Wait()
-			crashes = append(crashes, h.image())
-		}
-		h.start()
-		h.Storage.BeforeWrite = nil
-
-		if got := crashes[0].outcome(t); !strings.HasSuffix(got, "waits: true") {
-			t.Errorf("got %s", got)
-		}
-	})
+	for name, files := range map[string]func(*testing.T) image{
+		"no manifest": func(t *testing.T) image {
+			return recordedImages(t, "notes/unmerged/2")["e39e70a7/notes/unmerged/2"]
+		},
+		"an outdated manifest": func(t *testing.T) image {
+			h := newJournalHost(t, replication.JournalOn).start()
+			h.Connect().Acquire("5", "short")
+			h = h.afterPowerLoss()
+			time.Sleep(time.Second)
+			backup := h.image()
+			time.Sleep(70 * time.Second)
+			h.restart()
+			h.Connect().Acquire("600", "last")
+			return image{backup.disk, h.image().storage}
+		},
+	} {
+		hosttest.BubbleRun(t, name, func(t *testing.T) {
+			h := files(t).crashedBeforeTheVerdict(t).host(t).start()
+			time.Sleep(70 * time.Second)
+			h.expectNoGrant()
+		})
+	}
 }
 
 func TestLoadingNodeHoldsAStartingPeerBack(t *testing.T) {
