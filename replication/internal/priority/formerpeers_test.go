@@ -241,6 +241,7 @@ func TestNodeThatLeftAQuorumAndItsStoppedPeersServesAlone(t *testing.T) {
 
 		nodes[1].Stop()
 		nodes[2].Stop()
+		synctest.Wait() // A stop does not wait for the peers to read its last message.
 		a.Peers = nil
 		a.MustReload()
 		poll.Until(t, "a serves", a.Node.Serving)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/zap"
@@ -281,6 +282,7 @@ func TestRejectedNodeThatIsReloadedWithoutPeersGoesOnWaiting(t *testing.T) {
 		nodes, holder := startWithLocks(t, 2, nil)
 		a, b := nodes[0], nodes[1]
 		b.Stop()
+		synctest.Wait() // A stop does not wait for the peer to read its last message.
 		a.Peers = nil
 		a.MustReload()
 		b.Start()
