@@ -25,6 +25,7 @@ func TestIsolatedHolderLosesLockByOwnClock(t *testing.T) {
 				fx.blackhole(nodeA)
 				deadline := lock.Deadline()
 				<-lock.Done()
+				<-lock.Context().Done()
 				renewed := after / (10 * time.Second) * (10 * time.Second)
 				if want := start.Add(renewed + 30*time.Second); !time.Now().Equal(want) || !deadline.Equal(want) {
 					t.Errorf("got a loss after %s and a deadline after %s, want %s for both",

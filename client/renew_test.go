@@ -162,6 +162,7 @@ func TestNotHeldOnRenewalLosesLock(t *testing.T) {
 					fx.hold("k", time.Hour)
 				}
 				<-lock.Done()
+				<-lock.Context().Done()
 				if lasted := time.Since(start); lasted != 10*time.Second {
 					t.Errorf("the loss was noticed after %s, want the first renewal", lasted)
 				}

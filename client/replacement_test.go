@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -121,11 +122,16 @@ func TestRepeatedReplacementsAreRateLimited(t *testing.T) {
 			}
 		})
 		c := fx.client([]string{nodeA})
-		fx.release(fx.acquire(c, "k"))
+		// Each request races with the next replacement, so the calls may last until the replacements end.
+		called := make(chan error, 1)
+		go func() { called <- c.Do(t.Context(), "k", func(context.Context) error { return nil }) }()
 		time.Sleep(10 * time.Second)
-		if n := len(fx.dialsTo(nodeA)); n > 150 {
-			t.Errorf("got %d dials in 10s, want at most 150", n)
+		if n := len(fx.dialsTo(nodeA)); n < 50 || n > 150 {
+			t.Errorf("got %d dials in 10s, want 50 to 150", n)
 		}
 		fx.locked(func() { fx.nodes[nodeA].onHello = nil })
+		if err := <-called; err != nil {
+			t.Error(err)
+		}
 	})
 }
