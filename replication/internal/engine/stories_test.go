@@ -86,6 +86,7 @@ var operatorStories = map[string]func(a, b, c *member){
 	"the first node misses a change of the access rules": func(a, b, c *member) {
 		a.stop()
 		b.becomesActive()
+		b.sees(c, func(p replication.Peer) bool { return p.Synced }) // A voter without a leader would elect a.
 		for _, m := range []*member{b, c} {
 			m.Options.Access = hosttest.OfficeRules()
 			m.Reload()
