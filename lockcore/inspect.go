@@ -49,6 +49,22 @@ func (t *Table) HoldersAfter(now Instant, key []byte, after uint64, limit int) (
 	return holders
 }
 
+// VisitHolders calls visit for each holder of a key, from the smallest token up, until it returns false. It
+// copies nothing, and does nothing if the key has more than limit holders.
+func (t *Table) VisitHolders(now Instant, key []byte, limit int, visit func(token uint64, owner *Owner, age time.Duration) bool) {
+	l := t.locks.find(key)
+	if l == nil || !l.held() || t.holderCount(l) > limit {
+		return
+	}
+
+	visitSlot := func(h *lock) bool { return visit(h.token, t.locks.owner(h), t.ageTime(now).Since(h.granted)) }
+	if l.hasGroup() {
+		t.group(l).visitSlots(visitSlot)
+	} else {
+		visitSlot(l)
+	}
+}
+
 // Glance describes the longest-standing holder of a key, and counts its holders and waiters. Unlike
 // [Table.Look], it visits no waiter.
 func (t *Table) Glance(now Instant, key []byte) (oldest Held, holders, waiters int) {

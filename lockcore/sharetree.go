@@ -115,6 +115,11 @@ func (s *share) countUpTo(token uint64) (count int) {
 	return count
 }
 
+// visitSlots calls visit for each holder in the order of the tokens. It stops and returns false when visit does.
+func (s *share) visitSlots(visit func(slot *lock) bool) bool {
+	return s == nil || s.left.visitSlots(visit) && visit(s.slot) && s.right.visitSlots(visit)
+}
+
 // newest returns the holder with the greatest token. The tree must not be empty.
 func (s *share) newest() *share {
 	for s.right != nil {

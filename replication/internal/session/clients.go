@@ -91,6 +91,27 @@ func (cs *clientTable) prune(now lockcore.Instant) {
 	}
 }
 
+// absence reports whether a holder's client is away, which means that it has an ID but no connection, and for
+// how long. An unknown client has been away for ClientRetention. A reload can rename a client while its locks
+// keep the old identity, so the client is also looked up under otherIdentity. The caller holds the mutex.
+func (cs *clientTable) absence(holder *lockcore.Owner, otherIdentity string, now lockcore.Instant) (d time.Duration, away bool) {
+	if holder.Client == "" {
+		return 0, false
+	}
+
+	d = ClientRetention
+	for _, identity := range [...]string{holder.Identity, otherIdentity} {
+		switch c := cs.byName[clientName{holder.Client, identity}]; {
+		case c == nil:
+		case len(c.conns) > 0:
+			return 0, false
+		default:
+			d = min(d, now.Since(c.absentSince))
+		}
+	}
+	return d, true
+}
+
 func (cs *clientTable) lookup(name clientName) *namedClient {
 	if cs.byName == nil {
 		cs.byName = make(map[clientName]*namedClient)

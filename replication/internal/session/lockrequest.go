@@ -230,9 +230,9 @@ func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, r
 		return t.Cancel(now, &lockcore.Cancel{Conn: c, Owner: owner, Tag: r.Tag, Target: r.Target, Key: r.Key})
 	case wire.OpQuery, wire.OpWho:
 		effects := t.Query(now, &lockcore.Query{Conn: c, Tag: r.Tag, Who: r.Op == wire.OpWho, Limit: lockcore.Limit(r.Limit), Key: r.Key})
-		c.batch.rank = nil
+		c.batch.standing = nil
 		if r.Ranked {
-			c.batch.rank = new(t.Rank(r.Key, r.Token)) // After the query, which has ended the leases that are due.
+			c.batch.standing = new(c.standingOf(t, now, r)) // After the query, which has ended the leases that are due.
 		}
 		return effects
 	default:

@@ -22,8 +22,12 @@ func (c *Conn) answerWho(e *lockcore.Effect) {
 			details.Note, details.Left = e.Owner.Note, e.Lease
 		}
 	}
-	if rank := c.batch.rank; rank != nil {
-		details.Ranked, details.Rank = true, uint64(*rank) //nolint:gosec // a rank is not negative
+	if s := c.batch.standing; s != nil {
+		details.Ranked, details.Rank = true, uint64(s.rank) //nolint:gosec // a rank is not negative
+		countsWaiters := e.Token == 0
+		if s.among > 0 && !countsWaiters {
+			reply.Holders = s.among
+		}
 	}
 	reply.Details = &details
 	c.out.Add(&reply)
