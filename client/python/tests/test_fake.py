@@ -3,6 +3,7 @@
 import asyncio
 import os
 import socket
+from unittest.mock import Mock
 
 import pytest
 
@@ -30,6 +31,23 @@ async def test_a_wait_ends_on_the_fake_clock():
     server.advance(7200)
     with pytest.raises(LockTimeout, match=r"within 7200 s: held by .* for 2 h"):
         await waiter
+
+
+async def test_a_request_rescans_only_the_first_waiter_of_a_pool(monkeypatch):
+    server = FakeServer()
+    holder, locks = server.client(), server.aio_client()
+    holder.acquire_some(["a", "b"], 2)
+    waiters = [asyncio.create_task(locks.acquire_any(["a", "b"])) for _ in range(50)]
+    await asyncio.sleep(0)
+    pools = server._table._pools
+    assert len(pools.queue) == len(waiters)
+
+    monkeypatch.setattr(pools, "_choose", choose := Mock(wraps=pools._choose))
+    holder.query("a")
+    assert choose.call_count == 1
+    for waiter in waiters:
+        waiter.cancel()
+    await asyncio.wait(waiters)
 
 
 def test_a_short_outage_fails_calls_but_keeps_locks():

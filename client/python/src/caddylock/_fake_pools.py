@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import takewhile
 
 from ._fake_claims import Claim, Entry, Peer
 
@@ -30,7 +31,7 @@ class Pools:
     def acquire(self, demand: Demand, lease: float, now: float) -> bytes:
         """Return the fields of a grant, or else queue the demand. A resend keeps its place."""
         self.queue[demand.peer.client_id, demand.tag] = demand
-        chosen = self._choose(demand)
+        chosen = self._choose(demand, self._reserved_before(demand))
         if not chosen:
             return b""
 
@@ -47,24 +48,29 @@ class Pools:
 
     def settle(self, now: float) -> Iterator[tuple[Peer, bytes]]:
         """End the waits that are over, and yield the timeouts and the offers."""
+        reserved: set[bytes] = set()
         for demand in list(self.queue.values()):
             if demand.until <= now or not demand.peer.keeps_waiters():
                 self.leave(demand.peer, demand.tag)
                 if not demand.offered:
                     yield demand.peer, b"T#%b -\n" % demand.tag
-            elif not demand.offered and self._choose(demand):
+                continue
+            if reserved.issuperset(demand.members):  # A spread has hundreds of such waiters.
+                continue
+
+            if not demand.offered and self._choose(demand, reserved):
                 demand.offered = True
                 yield demand.peer, b"O#%b -\n" % demand.tag
+            if demand.peer.is_connected():
+                reserved.update(demand.members)
 
-    def _choose(self, demand: Demand) -> list[bytes]:
+    def _reserved_before(self, demand: Demand) -> set[bytes]:
+        """Return the members for which earlier demands wait."""
+        ahead = takewhile(lambda earlier: earlier is not demand, self.queue.values())
+        return {key for earlier in ahead if earlier.peer.is_connected() for key in earlier.members}
+
+    def _choose(self, demand: Demand, reserved: set[bytes]) -> list[bytes]:
         """Return the members that a demand can have now, or none if they are too few."""
-        reserved: set[bytes] = set()
-        for earlier in self.queue.values():
-            if earlier is demand:
-                break
-            if earlier.peer.is_connected():
-                reserved.update(earlier.members)
-
         ranks: dict[bytes, int] = {}
         for key, limit in demand.members.items():
             entry = self._entries.get(key, Entry())

@@ -42,7 +42,12 @@ final class FakePools {
     queue.put(demand.id, demand);
     offered.remove(demand.id);
 
-    List<Member> chosen = choose(demand);
+    Set<FakeKey> reserved = new HashSet<>();
+    queue.values().stream()
+        .takeWhile(earlier -> earlier != demand)
+        .forEach(earlier -> earlier.members.forEach(member -> reserved.add(member.key)));
+
+    List<Member> chosen = choose(demand, reserved);
     if (chosen.size() == demand.take) {
       grant(demand, chosen);
     } else {
@@ -68,21 +73,21 @@ final class FakePools {
   }
 
   private void offer() {
+    Set<FakeKey> reserved = new HashSet<>();
     for (Demand demand : queue.values()) {
-      if (!offered.contains(demand.id) && choose(demand).size() == demand.take) {
+      if (demand.members.stream().allMatch(member -> reserved.contains(member.key))) {
+        continue; // A spread has hundreds of such waiters.
+      }
+      if (!offered.contains(demand.id) && choose(demand, reserved).size() == demand.take) {
         offered.add(demand.id);
         demand.reply.accept("O", "-");
       }
+      demand.members.forEach(member -> reserved.add(member.key));
     }
   }
 
   /** Returns the best members that a demand can have now. They may be too few. */
-  private List<Member> choose(Demand demand) {
-    Set<FakeKey> reserved = new HashSet<>();
-    queue.values().stream()
-        .takeWhile(earlier -> earlier != demand)
-        .forEach(earlier -> earlier.members.forEach(member -> reserved.add(member.key)));
-
+  private List<Member> choose(Demand demand, Set<FakeKey> reserved) {
     String id = demand.id;
     return demand.members.stream()
         .filter(m -> m.key.isHeldBy(id) || (!reserved.contains(m.key) && m.key.isFreeFor(m.limit)))
