@@ -2,9 +2,11 @@ package election
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/internal/forspread"
@@ -23,18 +25,17 @@ type Spread struct {
 	keys       []string
 }
 
-// NewSpread returns the spread of keys over the replicas of group, without contacting a server. All
-// replicas of a group must have the same keys. Lists of different lengths form separate groups, so
-// a deploy can change the length.
+// NewSpread returns the spread of keys over the replicas of group, without contacting a server. Replicas
+// divide a list only with those that have the same keys, in any order. So a deploy can change the list.
 //
 // The options apply to the lock of each key, and to the replica's membership. That is a shared lock on
-// "<group>/spread-of-<number of keys>", for which access rules must give the rights "acquire" and "query".
-// A replica adjusts to the others once in each [WithInterval].
+// "<group>/spread-of-<number of keys>-<digest of the keys>", for which access rules must give the rights
+// "acquire" and "query". A replica adjusts to the others once in each [WithInterval].
 //
 // NewSpread fails like [New]. It also fails if the group is empty, or if keys is empty, has an invalid
 // key, a duplicate or more than [client.MaxMembers].
 func NewSpread(locks *client.Client, group string, keys []string, opts ...Option) (*Spread, error) {
-	memberKey := fmt.Sprintf("%s/spread-of-%d", group, len(keys))
+	memberKey := membershipKey(group, keys)
 	membership, err := newElection(locks, memberKey, opts)
 	if err == nil {
 		err = checkSpread(group, memberKey, keys)
@@ -46,6 +47,13 @@ func NewSpread(locks *client.Client, group string, keys []string, opts ...Option
 	return &Spread{membership: membership, group: group, keys: slices.Clone(keys)}, nil
 }
 
+// membershipKey names the list, because replicas with different lists would each serve only a part of theirs.
+// The clients of all languages must agree on it.
+func membershipKey(group string, keys []string) string {
+	digest := sha256.Sum256([]byte(strings.Join(slices.Sorted(slices.Values(keys)), "\n")))
+	return fmt.Sprintf("%s/spread-of-%d-%x", group, len(keys), digest[:4])
+}
+
 func checkSpread(group, memberKey string, keys []string) error {
 	if group == "" {
 		return errors.New(`the group is empty; write a name such as "billing/outbox"`)
@@ -53,15 +61,16 @@ func checkSpread(group, memberKey string, keys []string) error {
 	if err := forspread.CheckKey(memberKey); err != nil {
 		return fmt.Errorf("invalid group: %w", err)
 	}
+	if len(keys) > client.MaxMembers {
+		return fmt.Errorf("the spread has %d keys; list at most %d, and hash your items into that many buckets",
+			len(keys), client.MaxMembers)
+	}
 	if err := wire.CheckPool(wire.MembersOf(keys, 0), 1); err != nil {
 		return err
 	}
 	for i, key := range keys {
 		if err := forspread.CheckKey(key); err != nil {
 			return fmt.Errorf("keys[%d]: %w", i, err)
-		}
-		if key == memberKey {
-			return fmt.Errorf("the key %.200q is the one with which the replicas join the group", key)
 		}
 	}
 	return nil

@@ -18,6 +18,12 @@ import (
 	"github.com/caddylock/caddylock/client/locktest"
 )
 
+// These are the keys with which the replicas of shards(2) and shards(6) join the group "g".
+const (
+	groupOf2 = "g/spread-of-2-bce40256"
+	groupOf6 = "g/spread-of-6-9aa69310"
+)
+
 func shards(n int) (keys []string) {
 	for i := range n {
 		keys = append(keys, fmt.Sprint("shard/", i))
@@ -129,10 +135,9 @@ func TestNewSpreadRejectsBadInputWithoutAClient(t *testing.T) {
 	}{
 		"the list of keys is empty":      {group: "g"},
 		`"a" is listed twice`:            {group: "g", keys: []string{"a", "b", "a"}},
-		"257 members; the limit is 256":  {group: "g", keys: shards(257)},
+		"the spread has 257 keys":        {group: "g", keys: shards(257)},
 		"keys[1]: ":                      {group: "g", keys: []string{"a", ""}},
 		"must not contain NUL, CR or LF": {group: "g", keys: []string{"a\n"}},
-		"the replicas join the group":    {group: "g", keys: []string{"g/spread-of-1"}},
 		"the group is empty":             {keys: shards(1)},
 		"invalid group":                  {group: strings.Repeat("g", 1020), keys: shards(1)},
 		`spread "g": WithLease(0s)`:      {"g", shards(1), election.WithLease(0)},
@@ -182,6 +187,22 @@ func TestDeployToALongerListServesEveryKey(t *testing.T) {
 	})
 }
 
+func TestTwoListsOfOneLengthAreBothServedWhole(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *locktest.Server) {
+		blue := runReplica(t, server.NewClient(), []string{"blue/0", "blue/1"}, untilTold)
+		green := runReplica(t, server.NewClient(), []string{"green/0", "green/1"}, untilTold)
+		blue.wantState(t, 2, 2, 0)
+		green.wantState(t, 2, 2, 0)
+	})
+}
+
+func TestReplicasThatListTheirKeysInAnotherOrderShareThem(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *locktest.Server) {
+		runReplica(t, server.NewClient(), []string{"a", "b"}, untilTold)
+		runReplica(t, server.NewClient(), []string{"b", "a"}, untilTold).wantState(t, 1, 1, 0)
+	})
+}
+
 func TestSurplusTakersWithoutAKeyGoFirstAndThenTheNewestLocks(t *testing.T) {
 	inBubble(t, func(t *testing.T, server *locktest.Server) {
 		server.Hold("shard/0")
@@ -190,7 +211,7 @@ func TestSurplusTakersWithoutAKeyGoFirstAndThenTheNewestLocks(t *testing.T) {
 		before := r.keys()
 
 		for _, share := range []int{3, 2, 2, 2, 1} {
-			server.Hold("g/spread-of-6", client.Shared())
+			server.Hold(groupOf6, client.Shared())
 			time.Sleep(election.DefaultInterval)
 			server.AwaitPoolWaiters(shards(6), 0)
 			if got := r.keys(); !slices.Equal(got, before[:share]) {
@@ -204,10 +225,10 @@ func TestSurplusTakersWithoutAKeyGoFirstAndThenTheNewestLocks(t *testing.T) {
 func TestLostMembershipStopsNoWork(t *testing.T) {
 	inBubble(t, func(t *testing.T, server *locktest.Server) {
 		r := runReplica(t, server.NewClient(), shards(2), untilTold)
-		server.Lose("g/spread-of-2")
+		server.Lose(groupOf2)
 		time.Sleep(time.Minute)
 		want(t, r.wantState(t, 2, 2, 1)[0], client.ErrLost)
-		wantHolders(t, server, "g/spread-of-2", 1)
+		wantHolders(t, server, groupOf2, 1)
 	})
 }
 
@@ -250,7 +271,7 @@ func TestWorkWithALostLockDoesNotCountTowardsTheShare(t *testing.T) {
 			return slowToStop(ctx, key)
 		})
 		server.Lose(r.keys()[0])
-		server.Hold("g/spread-of-2", client.Shared())
+		server.Hold(groupOf2, client.Shared())
 		time.Sleep(10 * time.Second)
 		if told.Load() != 1 {
 			t.Errorf("%d calls were told to stop, want only the one that lost its lock", told.Load())
@@ -317,6 +338,23 @@ func TestLossDuringAHandoverIsReportedWithItsKey(t *testing.T) {
 	})
 }
 
+func TestCheckWithoutCancelPassesDuringAHandoverAndFailsAfterALoss(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *locktest.Server) {
+		told := make(chan context.Context, 2)
+		r := runReplica(t, server.NewClient(), shards(2), func(ctx context.Context, key string) error {
+			context.AfterFunc(ctx, func() { told <- context.WithoutCancel(ctx) })
+			return slowToStop(ctx, key)
+		})
+		server.Hold(groupOf2, client.Shared())
+		batch := <-told
+		want(t, client.Check(batch), nil)
+
+		server.Lose(r.keys()[1])
+		time.Sleep(20 * time.Second)
+		want(t, client.Check(batch), client.ErrLost)
+	})
+}
+
 func TestReplicaLeavesAtOnceAndReturnsAfterItsWork(t *testing.T) {
 	for name, cause := range map[string]error{"cancelled": context.Canceled, "closed": client.ErrClosed} {
 		t.Run(name, func(t *testing.T) {
@@ -330,7 +368,7 @@ func TestReplicaLeavesAtOnceAndReturnsAfterItsWork(t *testing.T) {
 				}
 
 				time.Sleep(time.Second)
-				wantHolders(t, server, "g/spread-of-2", 0)
+				wantHolders(t, server, groupOf2, 0)
 				successor := runReplica(t, server.NewClient(), shards(2), untilTold)
 				r.wantState(t, 2, 2, 0)
 				successor.wantState(t, 0, 0, 0)

@@ -10,11 +10,16 @@ from typing import Any
 from caddylock._core import wire
 from caddylock._fake_claims import Peer
 from caddylock.election import AsyncTerm, Term
-from caddylock.spread import AsyncSpread, Spread
+from caddylock.spread import AsyncSpread, Spread, _membership_key
 from caddylock.testing import FakeServer
 from support import PATIENCE, until
 
 BRIEF = 0.002
+
+
+def membership(*keys: str) -> str:
+    """Return the key with which the replicas of a list join the group "g"."""
+    return _membership_key("g", [key.encode() for key in keys])
 
 
 class Job:

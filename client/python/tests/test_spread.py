@@ -10,7 +10,7 @@ from caddylock import ClientClosed, LockError, LockLost, Refused
 from caddylock._core.queries import Rank
 from caddylock.spread import AsyncSpread, Spread
 from caddylock.testing import FakeServer
-from replicas import Group
+from replicas import Group, membership
 from support import PATIENCE, until
 
 NO_RANK = b"W 1 1 0 -"  # the answer of a server that does not know the fact
@@ -43,8 +43,8 @@ def test_joins_and_leaves_keep_the_loads_even_and_move_the_fewest_keys(
         else:
             members.append(group.join(keys, interval=0.01))
             fewest = len(keys) // len(members)
-            until(lambda: group.rival.holder(f"g/spread-of-{len(keys)}"))
-            until(lambda: group.rival.holder(f"g/spread-of-{len(keys)}").holders == len(members))
+            until(lambda: group.rival.holder(membership(*keys)))
+            until(lambda: group.rival.holder(membership(*keys)).holders == len(members))
         until(is_even)
         assert sum(len(replica.jobs) for replica in group.replicas) == begun + fewest
         assert sorted(job.term.key for member in members for job in member.running()) == keys
@@ -54,7 +54,7 @@ def test_joins_and_leaves_keep_the_loads_even_and_move_the_fewest_keys(
 def test_a_longer_list_is_served_beside_the_replicas_of_a_shorter_one(group: Group) -> None:
     group.join(["a", "b"]).working_on(2)
     jobs = group.join(["a", "b", "c", "d", "e"]).working_on(3)
-    assert [group.rival.holder(f"g/spread-of-{n}").holders for n in (2, 5)] == [1, 1]
+    assert [group.rival.holder(membership(*keys)).holders for keys in ("ab", "abcde")] == [1, 1]
     assert sorted(job.term.key for job in jobs) == ["c", "d", "e"]
 
 
@@ -65,12 +65,12 @@ def test_takers_without_a_key_go_first_and_then_the_greatest_tokens(group: Group
     later.release()
     old, new = replica.working_on(2)
 
-    group.rival.acquire("g/spread-of-3", shared=True)
+    group.rival.acquire(membership("a", "b", "c"), shared=True)
     group.await_polls()
     until(lambda: not group.server._table._pools.queue)
     assert (old.told, new.told) == (0, 0)
 
-    group.rival.acquire("g/spread-of-3", shared=True)
+    group.rival.acquire(membership("a", "b", "c"), shared=True)
     assert replica.working_on(1) == [old]
     assert (group.outcome_of(new), replica.errors) == ("ok", [])
 
@@ -87,10 +87,27 @@ def test_a_key_moves_only_when_its_work_has_returned(group: Group) -> None:
     assert job.told == 1
 
 
+@pytest.mark.parametrize("cause", ["a handover", "a stop"])
+def test_check_lock_raises_only_after_a_loss(group: Group, cause: str) -> None:
+    replica = group.join(["a", "b"], stubborn=True)
+    _, job = replica.working_on(2)
+    if cause == "a stop":
+        replica.begin_stop()
+    else:
+        group.rival.acquire(membership("a", "b"), shared=True)
+    until(lambda: job.told)
+    assert not job.term.held
+    job.term.check_lock()
+
+    group.server.lose(job.term.key)
+    with pytest.raises(LockLost):
+        job.term.check_lock()
+
+
 def test_a_lost_membership_stops_no_work_and_delays_no_handover(group: Group) -> None:
     replica = group.join(["a", "b"])
     old, new = replica.working_on(2)
-    group.server.lose("g/spread-of-2")
+    group.server.lose(membership("a", "b"))
     until(lambda: replica.errors)
     group.await_polls()
     assert ([type(error) for error in replica.errors], old.told, new.told) == ([LockLost], 0, 0)
@@ -110,7 +127,7 @@ def test_work_whose_lock_is_lost_is_never_cancelled_again(group: Group, cause: s
         group.await_polls()
     else:
         replica.begin_stop()
-        until(lambda: not group.rival.holder("g/spread-of-1"))
+        until(lambda: not group.rival.holder(membership("a")))
     job.finish()
     until(lambda: replica.errors)
     assert (job.told, type(replica.errors[0])) == (1, LockLost)
@@ -162,7 +179,7 @@ def test_a_replica_leaves_its_group_at_once_and_returns_after_its_work(group: Gr
     replica = group.join(["a"], stubborn=True)
     (job,) = replica.working_on(1)
     replica.begin_stop()
-    until(lambda: job.told and not group.rival.holder("g/spread-of-1"))
+    until(lambda: job.told and not group.rival.holder(membership("a")))
     assert (group.rival.query("a").token, replica.outcome.done()) == (job.term.token, False)
     job.finish()
     assert replica.outcome.result(PATIENCE) is None
@@ -214,7 +231,7 @@ def test_a_missing_or_refused_first_rank_ends_the_replica(
     with pytest.raises(LockError, match="upgrade the servers") as ended:
         replica.outcome.result(PATIENCE)
     assert (getattr(ended.value, "code", None), replica.jobs, replica.errors) == (code, [], [])
-    assert group.rival.holder("g/spread-of-1") is None
+    assert group.rival.holder(membership("a")) is None
 
 
 def test_each_new_way_in_which_polls_fail_is_reported_once(group: Group) -> None:
@@ -264,9 +281,8 @@ def test_only_a_lasting_refusal_of_the_membership_or_a_taker_ends_the_replica(
     [
         ("g", [], ValueError, "the list of keys is empty"),
         ("g", ["a", "b", "a"], ValueError, "'a' is listed twice"),
-        ("g", [f"k{n}" for n in range(257)], ValueError, "at most 256"),
+        ("g", [f"k{n}" for n in range(257)], ValueError, "spread has 257 keys.*256.*buckets"),
         ("g", ["a", ""], ValueError, "the key is empty"),
-        ("g", ["g/spread-of-1"], ValueError, "the replicas share"),
         ("g", "abc", TypeError, "write a list"),
         ("g", range(3), TypeError, "the key is 0; write a str"),
         ("", ["a"], ValueError, "the group is empty"),

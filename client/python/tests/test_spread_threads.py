@@ -13,7 +13,7 @@ from caddylock import Client, ClientClosed, Refused, current_lock
 from caddylock.election import Term
 from caddylock.spread import Spread
 from caddylock.testing import FakeServer
-from replicas import Group
+from replicas import Group, membership
 from support import PATIENCE, environment, run_program, until
 
 
@@ -29,7 +29,7 @@ def test_stop_from_within_the_replica_does_not_wait_for_itself(caller: str) -> N
         spread.stop()
 
     assert spread.start(work).result(PATIENCE) is None
-    assert not any(map(locks.holder, ["a", "b", "g/spread-of-2"]))
+    assert not any(map(locks.holder, ["a", "b", membership("a", "b")]))
 
 
 def test_stop_waits_for_all_work_and_ends_later_runs() -> None:
@@ -39,7 +39,7 @@ def test_stop_waits_for_all_work_and_ends_later_runs() -> None:
     def work(term: Term) -> None:
         begun.put(current_lock(term.key).token == term.token)
         term.ended.wait(PATIENCE)
-        until(lambda: not locks.holder("g/spread-of-2"))
+        until(lambda: not locks.holder(membership("a", "b")))
         ended.append(term.key)
 
     spread.start(work)
@@ -62,7 +62,7 @@ def test_a_keyboard_interrupt_ends_the_run_after_its_work() -> None:
             Spread(locks, "g", ["a"]).run(work)
     finally:
         signal.signal(signal.SIGUSR1, previous)
-    assert (ended, locks.holder("a"), locks.holder("g/spread-of-1")) == ([True], None, None)
+    assert (ended, locks.holder("a"), locks.holder(membership("a"))) == ([True], None, None)
 
 
 def test_a_signal_handler_of_gevent_stops_the_run(address: str) -> None:
@@ -89,7 +89,7 @@ def test_sys_exit_in_the_work_ends_the_replica_and_is_logged(
 ) -> None:
     spread = Spread(FakeServer().client(), "g", ["a"], on_error=pytest.fail)
     assert spread.start(lambda _: sys.exit(3)).exception(PATIENCE).code == 3
-    assert caplog.messages == ["this process has left the spread for 'g/spread-of-1'"]
+    assert caplog.messages == [f"this process has left the spread for {membership('a')!r}"]
 
 
 def test_the_refusal_that_ends_a_start_goes_to_the_handler() -> None:

@@ -18,7 +18,7 @@ import { checkFunction, checkKey } from "./input/values.js";
 import { quote } from "./text.js";
 import type { CallOptions, Holder } from "./types.js";
 
-export type { ElectionOptions, Term } from "./campaign/campaigns.js";
+export type { ElectionOptions, SpreadOptions, Term } from "./campaign/campaigns.js";
 export type { SpreadTerm } from "./campaign/replica.js";
 export { Spread } from "./campaign/spread.js";
 

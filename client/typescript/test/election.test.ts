@@ -72,6 +72,19 @@ test("stop tells the work, waits for it, and then resigns", async () => {
   assert.deepEqual([terms.length, await blue.leader()], [2, null]);
 });
 
+test("a leader that catches the error of checkLock campaigns again", async () => {
+  const server = new FakeLockServer();
+  const errors: unknown[] = [];
+  const onError = (error: unknown) => errors.push(error);
+  let terms = 0;
+  await new Election(server.client(), "k", { interval: 1, onError }).run(async (term) => {
+    if (++terms > 1) return;
+    await server.expire("k");
+    assert.throws(term.checkLock, LockLostError);
+  });
+  assert.deepEqual([terms, errors.map((error) => error instanceof LockLostError)], [2, [true]]);
+});
+
 test("stop ends a wait, a pause, an abortable call and later runs without an error", async () => {
   const server = new FakeLockServer();
   const errors: unknown[] = [];

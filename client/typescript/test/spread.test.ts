@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 import { setImmediate, setTimeout } from "node:timers/promises";
-import { type ElectionOptions, Spread, type SpreadTerm } from "../src/election.js";
+import { membershipKey } from "../src/campaign/spread.js";
+import { Election, type ElectionOptions, Spread, type SpreadTerm } from "../src/election.js";
 import { ClientClosedError, LockClient, LockLostError } from "../src/index.js";
 import { FakeLockServer } from "../src/testing.js";
 import { until } from "./support/server.js";
@@ -15,6 +16,7 @@ const INTERVAL = 1000;
 const LEASE = 30_000;
 
 const shards = (count: number) => Array.from({ length: count }, (_, i) => `s${i}`);
+const groupOf = (count: number) => membershipKey("g", shards(count));
 const isPoll = (line: string) => line.includes("+rank=");
 const tagOf = (line: string) => line.split(/[#+ ]/)[1];
 const isPending = async (promise: Promise<unknown>) =>
@@ -133,7 +135,7 @@ test("lists of two lengths have two memberships, so a longer list is served whol
   await server.advance(3 * INTERVAL);
 
   assert.deepEqual([...old.keys, ...deployed.keys].sort(), shards(4));
-  for (const key of ["g/spread-of-2", "g/spread-of-4"]) {
+  for (const key of [groupOf(2), groupOf(4)]) {
     assert.equal((await server.client().holder(key))?.holders, 1);
   }
 });
@@ -146,7 +148,7 @@ test("surplus takers go without a key first, and then by the greatest token", as
   const oldestFirst = [...first.terms].sort((a, b) => Number(a.token - b.token)).map((t) => t.key);
   assert.equal(oldestFirst.length, 4);
 
-  await server.client().acquire("g/spread-of-6", { mode: "shared" });
+  await server.client().acquire(groupOf(6), { mode: "shared" });
   await server.advance(INTERVAL);
   assert.deepEqual(first.keys, oldestFirst.slice(0, 3));
   await server.expire("s4");
@@ -160,7 +162,7 @@ test("a taker whose lock is lost is not stopped again, and fills no part of the 
   await server.advance(0);
   const [oldest, ...others] = member.terms as [SpreadTerm, ...SpreadTerm[]];
   await server.expire(oldest.key);
-  await server.client().acquire("g/spread-of-4", { mode: "shared" });
+  await server.client().acquire(groupOf(4), { mode: "shared" });
   await server.advance(INTERVAL);
   assert.deepEqual(member.keys, [others[0]?.key, others[1]?.key]);
 
@@ -218,6 +220,18 @@ test("without onError, run logs the error of a shard with its key", async () => 
   assert.match(logged.join(), /its work on "s0".*no database/);
 });
 
+test("an election takes a handler with a hint, and a spread takes an election's options", async () => {
+  const locks = new FakeLockServer().client();
+  const captureException = (_error: unknown, _hint?: { level: string }) => "id";
+  new Election(locks, "k", { onError: captureException });
+  // @ts-expect-error A spread would pass its key as the hint.
+  new Spread(locks, "g", ["s0"], { onError: captureException });
+
+  const options: ElectionOptions = { onError: (_, key) => assert.fail(key?.toUpperCase()) };
+  const run = new Spread(locks, "g", ["s0"], options).run(() => Promise.reject(new Error()));
+  await assert.rejects(run, /S0/);
+});
+
 test("an onError that throws ends run, but not start", async () => {
   const server = new FakeLockServer();
   const locks = server.client({ logger: { warn: () => {} } });
@@ -235,7 +249,7 @@ test("a handover and a stop are no failed jobs, although the work throws their r
   const spread = new Spread(stage.client, "g", shards(2), { onError: assert.ifError });
   const run = spread.run(({ signal }) => setTimeout(HOUR, 0, { signal }));
   await stage.clock.advance(0);
-  await stage.client.acquire("g/spread-of-2", { mode: "shared" });
+  await stage.client.acquire(groupOf(2), { mode: "shared" });
   await stage.clock.advance(INTERVAL);
   await Promise.all([spread.stop(), run]);
 
@@ -246,26 +260,43 @@ test("a handover and a stop are no failed jobs, although the work throws their r
   );
 });
 
+for (const cause of ["a handover", "a stop"]) {
+  test(`checkLock passes during ${cause}, and throws after a loss`, async () => {
+    const server = new FakeLockServer();
+    const member = new Member(server.client(), 2);
+    member.stubborn = true;
+    await server.advance(0);
+    if (cause === "a stop") void member.spread.stop();
+    else await server.client().acquire(groupOf(2), { mode: "shared" });
+    await server.advance(INTERVAL);
+    const told = member.terms.find(({ held }) => !held) as SpreadTerm;
+    told.checkLock();
+
+    await server.expire(told.key);
+    assert.throws(told.checkLock, LockLostError);
+  });
+}
+
 test("a lost membership stops no work, and the replica joins again", async () => {
   const server = new FakeLockServer();
   const member = new Member(server.client(), 3, { interval: 1 });
   await server.advance(0);
-  await server.expire("g/spread-of-3");
-  await until(() => server.client().holder("g/spread-of-3"));
+  await server.expire(groupOf(3));
+  await until(() => server.client().holder(groupOf(3)));
   await server.advance(5);
 
   assert.deepEqual([member.keys.length, member.terms.length], [3, 3]);
   assert.deepEqual(
     member.errors.map((error) => Object(error).key),
-    ["g/spread-of-3"],
+    [groupOf(3)],
   );
 });
 
 const NO_RANK: Record<string, (tag: unknown) => string> = {
-  "the rank 0": (tag) => `W#${tag}+rank=0 7 9 0 - g/spread-of-2`,
-  "no rank": (tag) => `W#${tag} 7 9 0 - g/spread-of-2`,
-  "a refusal": (tag) => `E#${tag} K denied g/spread-of-2`,
-  "a server that is not ready": (tag) => `E#${tag} K not-ready g/spread-of-2`,
+  "the rank 0": (tag) => `W#${tag}+rank=0 7 9 0 - ${groupOf(2)}`,
+  "no rank": (tag) => `W#${tag} 7 9 0 - ${groupOf(2)}`,
+  "a refusal": (tag) => `E#${tag} K denied ${groupOf(2)}`,
+  "a server that is not ready": (tag) => `E#${tag} K not-ready ${groupOf(2)}`,
 };
 
 for (const [what, reply] of Object.entries(NO_RANK)) {
@@ -306,7 +337,7 @@ for (const what of ["no rank", "a refusal"]) {
 }
 
 for (const [what, key] of [
-  ["the membership", "g/spread-of-2"],
+  ["the membership", groupOf(2)],
   ["a taker", "-"],
 ]) {
   test(`only a lasting refusal of ${what} ends the replica`, async () => {
@@ -332,7 +363,7 @@ test("stop leaves the group at once, and keeps each key until its work has ended
   const stopped = member.spread.stop();
   await server.advance(2 * LEASE);
 
-  assert.deepEqual([member.keys, await locks.holder("g/spread-of-2")], [[], null]);
+  assert.deepEqual([member.keys, await locks.holder(groupOf(2))], [[], null]);
   assert.ok((await locks.holder("s0")) && (await locks.holder("s1")));
   assert.deepEqual([await isPending(stopped), await isPending(member.run)], [true, true]);
   member.finish();
@@ -380,10 +411,9 @@ test("bad arguments fail before any server is asked", async () => {
   const cases: [unknown, unknown, RegExp][] = [
     ["g", [], /list of keys is empty/],
     ["g", ["a", "b", "a"], /"a" is listed twice/],
-    ["g", shards(257), /257 keys.*at most 256/],
+    ["g", shards(257), /spread has 257 keys.*at most 256.*buckets/],
     ["g", "abc", /must be an array/],
     ["g", ["a", 1], /the key must be/],
-    ["g", ["g/spread-of-1"], /join the group/],
     ["", ["a"], /the group must be/],
     [["a"], undefined, /the group must be/],
     ["g\n", ["a"], /must not contain/],

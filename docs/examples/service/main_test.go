@@ -228,7 +228,7 @@ func TestShutdownFinishesTheRequestsAndFreesEveryKey(t *testing.T) {
 		if got := []int{<-running, <-waiting}; !slices.Equal(got, []int{http.StatusNoContent, http.StatusNoContent}) {
 			t.Errorf("got the statuses %d", got)
 		}
-		for _, key := range append(shardKeys(), "billing/scheduler", "billing/orders/42", "billing/outbox/spread-of-16") {
+		for _, key := range append(shardKeys(), "billing/scheduler", "billing/orders/42", "billing/outbox/spread-of-16-ba0039b7") {
 			f.Hold(key) // It fails unless the key is free.
 		}
 	})

@@ -1,7 +1,7 @@
 """One replica of a spread.
 
-A replica is a member of its group while it holds the shared key `<group>/spread-of-<N>`. It polls
-its rank among the holders, which gives its share of the N keys. For each key of its share it runs
+A replica is a member of its group while it holds the shared key that names its list. It polls
+its rank among the holders, which gives its share of the keys. For each key of its share it runs
 a taker, which waits for any free key, works on it, releases it and ends. Exclusion comes from the
 takers' locks alone, so an outdated share can make the load uneven, but never gives two holders.
 """

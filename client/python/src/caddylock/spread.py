@@ -7,18 +7,25 @@ a join or a leave moves the fewest keys possible.
 from __future__ import annotations
 
 import asyncio
+import hashlib
 from collections.abc import Awaitable, Callable, Iterable
 from concurrent.futures import Future
 from typing import Any
 
 from . import aio
-from ._arguments import Duration, members_of
+from ._arguments import Duration, encode_keys
 from ._core import wire
 from ._replica import TaskReplica, ThreadReplica, is_inside
 from ._sync import Client
 from .election import _C, _W, AsyncTerm, Term, _BaseElection, _check_function, _InTasks, _InThreads
 
 __all__ = ["AsyncSpread", "Spread"]
+
+
+def _membership_key(group: str, keys: list[bytes]) -> str:
+    """Return the key that the replicas of one list share. All languages must agree on it."""
+    digest = hashlib.sha256(b"\n".join(sorted(keys))).hexdigest()
+    return f"{group}/spread-of-{len(keys)}-{digest[:8]}"
 
 
 class _BaseSpread(_BaseElection[_C, _W]):
@@ -40,7 +47,8 @@ class _BaseSpread(_BaseElection[_C, _W]):
     ) -> None:
         """Create the spread of up to 256 keys, without contacting a server.
 
-        All replicas of a `group` must list the same keys, unless their lists differ in length.
+        Replicas divide a list only with those of their `group` that have the same keys, in any
+        order. So a deploy can change the list.
 
         The options are those of an election. `interval` is also the pause between two polls of the
         share. `on_error` gets the errors of the work too, one at a time. Since Python 3.11 their
@@ -50,10 +58,14 @@ class _BaseSpread(_BaseElection[_C, _W]):
             raise TypeError(f"group is {group!r}; write a str, such as 'billing/outbox'")
         if not group:
             raise ValueError("the group is empty; write a name such as 'billing/outbox'")
-        self._keys = tuple(map(wire.text, members_of(keys, 1, {}).keys))
-        key = f"{group}/spread-of-{len(self._keys)}"
-        if key in self._keys:
-            raise ValueError(f"the key {key!r} is the one that the replicas share; rename it")
+        encoded = encode_keys(keys)
+        if len(encoded) > wire.MAX_MEMBERS:
+            raise ValueError(
+                f"the spread has {len(encoded)} keys; list at most {wire.MAX_MEMBERS}, "
+                "and hash your items into that many buckets"
+            )
+        self._keys = tuple(map(wire.text, encoded))
+        key = _membership_key(group, encoded)
         client: Any = locks  # mypy does not pass a constrained type variable on to a base class.
         super().__init__(
             client, key, lease=lease, margin=margin, interval=interval, on_error=on_error, note=note

@@ -12,7 +12,7 @@ import { checkFunction, checkNote, checkOptions, describe, positiveTime } from "
 import { clearTimeout, MAX_DELAY, setTimeout } from "../node/timers.js";
 import type { Lock, LockMode } from "../types.js";
 
-/** The settings of an election or a spread. Times are in milliseconds. */
+/** The settings of an election. Times are in milliseconds. */
 export interface ElectionOptions {
   /** The longest time for which a crashed leader stays in office. The default is 30,000. */
   lease?: number | undefined;
@@ -30,7 +30,17 @@ export interface ElectionOptions {
   interval?: number | undefined;
   /**
    * Receives the errors after which the candidate campaigns again, and all errors of `start`. It may
-   * throw to end `run`. A spread also passes it each error of the work, followed by the key.
+   * throw to end `run`. An election passes only the error, so any second parameter will do.
+   */
+  // biome-ignore lint/suspicious/noExplicitAny: only any admits both Sentry's hint and a spread's key
+  onError?: ((error: unknown, unused?: any) => unknown) | undefined;
+}
+
+/** The settings of a spread. Those of an election apply to each key. */
+export interface SpreadOptions extends ElectionOptions {
+  /**
+   * Receives the errors that the replica outlives, and the refusal that ends a `start`. An error of
+   * the work is followed by its key. It may throw to end `run`.
    */
   onError?: ((error: unknown, key?: string) => unknown) | undefined;
 }
@@ -43,6 +53,12 @@ export interface Term {
   readonly signal: AbortSignal;
   /** Whether the work may go on. Unlike the signal, it also works in a blocked event loop. */
   readonly held: boolean;
+  /**
+   * Throws like `Lock.check` if the term's lock has ended, as after a loss. A handover or a `stop`
+   * does not make it throw, because the key stays held until the work ends. So test `held` before a
+   * batch, and call this before each step of the batch.
+   */
+  checkLock(): void;
 }
 
 /** How one attempt to lead has failed. */
@@ -58,7 +74,7 @@ const callers = new AsyncLocalStorage<readonly { stop: AbortController; running:
 /** The campaigns that one election or spread has begun. They share its options and its stop. */
 export class Campaigns {
   readonly interval: number;
-  readonly onError: ElectionOptions["onError"];
+  readonly onError: SpreadOptions["onError"];
   readonly #lease: number;
   readonly #margin: number;
   readonly #note: string;
@@ -191,6 +207,7 @@ export async function serveTerm(
       get held() {
         return lock.held && !stop.aborted;
       },
+      checkLock: () => lock.check(),
     });
     await settleResult(result);
   } finally {

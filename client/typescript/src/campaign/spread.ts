@@ -1,9 +1,10 @@
+import { createHash } from "node:crypto";
 import type { LockClient } from "../client.js";
 import { ClientClosedError } from "../errors.js";
 import { MAX_MEMBERS } from "../input/members.js";
-import { checkFunction, checkKey, checkKeys, describe } from "../input/values.js";
+import { checkFunction, checkKey, checkKeys, describe, sortedKeys } from "../input/values.js";
 import { quote } from "../text.js";
-import { Campaigns, type ElectionOptions } from "./campaigns.js";
+import { Campaigns, type SpreadOptions } from "./campaigns.js";
 import { Replica, type Report, type SpreadTerm } from "./replica.js";
 
 /**
@@ -22,16 +23,16 @@ export class Spread {
    * Creates the spread, without contacting a server.
    *
    * @param group Names the replicas that share the keys. They hold the shared key
-   * `GROUP/spread-of-N`, where N is the number of keys, and need the rights `acquire` and `query`
-   * there. Two lists of one length need two groups.
-   * @param keys From 1 to 256 different keys.
+   * `GROUP/spread-of-N-DIGEST`, and need the rights `acquire` and `query` there.
+   * @param keys From 1 to 256 different keys. Replicas divide them only with those that have the same
+   * keys, in any order. So a deploy can change the list.
    * @throws TypeError or RangeError if the group, a key or an option is invalid.
    */
   constructor(
     locks: LockClient,
     group: string,
     keys: readonly string[],
-    options: ElectionOptions = {},
+    options: SpreadOptions = {},
   ) {
     this.#campaigns = new Campaigns(locks, options);
     if (typeof group !== "string" || group === "") {
@@ -41,15 +42,13 @@ export class Spread {
     }
     if (!Array.isArray(keys)) throw new TypeError(`keys must be an array, not ${describe(keys)}`);
     if (keys.length > MAX_MEMBERS) {
-      throw new RangeError(`the spread has ${keys.length} keys; list at most ${MAX_MEMBERS}`);
-    }
-    this.#keys = checkKeys(keys);
-    this.#membership = checkKey(`${group}/spread-of-${keys.length}`);
-    if (keys.includes(this.#membership)) {
-      throw new TypeError(
-        `the key ${quote(this.#membership)} is the one with which the replicas join the group`,
+      throw new RangeError(
+        `the spread has ${keys.length} keys; list at most ${MAX_MEMBERS}, ` +
+          "and hash your items into that many buckets",
       );
     }
+    this.#keys = checkKeys(keys);
+    this.#membership = checkKey(membershipKey(group, keys));
   }
 
   /**
@@ -94,4 +93,10 @@ export class Spread {
   #serve(work: (term: SpreadTerm) => unknown, report: Report): Promise<void> {
     return new Replica(this.#campaigns, this.#membership, this.#keys, work, report).run();
   }
+}
+
+/** Returns the key that the replicas of one list share. All languages must agree on it. */
+export function membershipKey(group: string, keys: readonly string[]): string {
+  const digest = createHash("sha256").update(sortedKeys(keys).join("\n")).digest("hex");
+  return `${group}/spread-of-${keys.length}-${digest.slice(0, 8)}`;
 }

@@ -142,13 +142,23 @@ final class Replica {
     } catch (LockException e) {
       String kind =
           e instanceof LockRefusedException refused ? refused.code() : e.getClass().getName();
-      if (isRefusedOrTooOld(e) && !answered) {
-        fail(e);
+      boolean lasts = Candidate.isLasting(e) || e instanceof ServersTooOldException;
+      if (lasts && !answered) {
+        fail(withAdvice(e));
       } else if (!kind.equals(lastFailure)) {
         lastFailure = kind;
-        report(e);
+        report(withAdvice(e));
       }
     }
+  }
+
+  /** Adds the remedy to a refusal that a later poll would get too. */
+  private static LockException withAdvice(LockException e) {
+    if (e instanceof LockRefusedException refused && Candidate.isLasting(e)) {
+      String advice = "; a spread needs the right \"query\" there, or else upgrade the servers";
+      return new LockRefusedException(refused.code(), e.getMessage() + advice);
+    }
+    return e;
   }
 
   private static boolean isRefusedOrTooOld(Throwable error) {

@@ -4,7 +4,9 @@ import io.github.caddylock.LockClient;
 import io.github.caddylock.LockClientClosedException;
 import io.github.caddylock.LockOptions;
 import io.github.caddylock.LockRefusedException;
+import io.github.caddylock.internal.config.Sha256;
 import io.github.caddylock.internal.core.Members;
+import io.github.caddylock.internal.core.Wire;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -49,8 +51,8 @@ public final class Spread {
 
   /**
    * Returns a builder for a spread of N keys. Its replicas also share the key {@code
-   * GROUP/spread-of-N}, for which they need the rights "acquire" and "query". Two different lists
-   * of the same length need two groups.
+   * GROUP/spread-of-N-DIGEST}, for which they need the rights "acquire" and "query". They divide
+   * the keys only with replicas that have the same keys, in any order. So a deploy can change them.
    *
    * @throws IllegalArgumentException if there is no key, a duplicate, or more than 256
    */
@@ -58,14 +60,21 @@ public final class Spread {
     if (Objects.requireNonNull(group, "group").isEmpty()) {
       throw new IllegalArgumentException("the group is empty; write a name such as billing/outbox");
     }
-    List<String> valid = new Members(new ArrayList<>(keys), 1).keys();
-    String membership = group + "/spread-of-" + valid.size();
-    if (valid.contains(membership)) {
+    List<String> listed = new ArrayList<>(keys);
+    if (listed.size() > Members.MAX_MEMBERS) {
       throw new IllegalArgumentException(
-          "the key \"" + membership + "\" is the one with which the replicas join the group");
+          "the spread has %s keys; list at most %s, and hash your items into that many buckets"
+              .formatted(listed.size(), Members.MAX_MEMBERS));
     }
-    return new Builder(
-        new Election.Builder(locks, "the spread \"" + group + "\"", membership), valid);
+    Wire.checkKeys(listed);
+    String subject = "the spread \"" + group + "\"";
+    return new Builder(new Election.Builder(locks, subject, membershipKey(group, listed)), listed);
+  }
+
+  /** Returns the key that the replicas of one list share. All languages must agree on it. */
+  static String membershipKey(String group, List<String> keys) {
+    String digest = Sha256.hex(String.join("\n", keys.stream().sorted(Wire.BYTE_ORDER).toList()));
+    return group + "/spread-of-" + keys.size() + "-" + digest.substring(0, 8);
   }
 
   /**

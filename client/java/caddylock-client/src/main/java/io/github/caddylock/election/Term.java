@@ -31,6 +31,15 @@ public final class Term {
     return lock.isHeld() && !stopped.getAsBoolean();
   }
 
+  /**
+   * Throws like {@link Lock#check} if the term's lock has ended, as after a loss. A handover or a
+   * stop does not make it throw, because the key stays held until the task returns. So test {@link
+   * #isHeld} before a batch, and call this before each step of the batch.
+   */
+  public void checkLock() {
+    lock.check();
+  }
+
   Lock lock() {
     return lock;
   }

@@ -1,14 +1,10 @@
 package io.github.caddylock.fence;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
+import io.github.caddylock.internal.config.Sha256;
 import java.sql.Connection;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
-import java.util.HexFormat;
 
 /** The statements and rows of a token table. Every language must use the same ones. */
 record TokenTable(Dialect dialect, String name) {
@@ -79,7 +75,7 @@ record TokenTable(Dialect dialect, String name) {
    * exclusive check came later, and its token is saved before it is overwritten.
    */
   long raiseShared(Connection connection, String resource, long token) throws SQLException {
-    String digest = sha256(resource);
+    String digest = Sha256.hex(resource);
     String sharedRow = "fence:shared:" + digest;
     long greatest = raise(connection, resource, LOWEST_TOKEN);
     boolean isShared = raise(connection, sharedRow, LOWEST_TOKEN) == greatest;
@@ -104,15 +100,6 @@ record TokenTable(Dialect dialect, String name) {
             "the row of \"" + row + "\" has " + stored + " after it was raised to " + token);
       }
       return stored;
-    }
-  }
-
-  private static String sha256(String text) {
-    try {
-      byte[] digest = MessageDigest.getInstance("SHA-256").digest(text.getBytes(UTF_8));
-      return HexFormat.of().formatHex(digest);
-    } catch (NoSuchAlgorithmException e) {
-      throw new AssertionError("every Java platform has SHA-256", e);
     }
   }
 }

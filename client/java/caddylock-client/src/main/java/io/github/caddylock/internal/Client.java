@@ -1,7 +1,5 @@
 package io.github.caddylock.internal;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
 import io.github.caddylock.Holder;
 import io.github.caddylock.HolderDetails;
 import io.github.caddylock.KeyStatus;
@@ -28,9 +26,7 @@ import io.github.caddylock.internal.net.NetworkReactor;
 import java.lang.System.Logger;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.Collection;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -44,13 +40,6 @@ public final class Client implements LockClient {
   private interface Wanted {
     Cancellable acquire(LockOptions options, Work work, Outcome<List<Grant>> outcome);
   }
-
-  /**
-   * The order of the clients in all languages. The order of UTF-16 differs, and could deadlock with
-   * them.
-   */
-  private static final Comparator<String> BYTE_ORDER =
-      (a, b) -> Arrays.compareUnsigned(a.getBytes(UTF_8), b.getBytes(UTF_8));
 
   /** The core ends the exit's wait a second earlier, unless its I/O thread has failed. */
   private static final long EXIT_LIMIT = Core.CLOSE_TIMEOUT + Core.CLEANUP_TIMEOUT;
@@ -295,7 +284,7 @@ public final class Client implements LockClient {
     List<String> sorted = new ArrayList<>(keys);
     Wire.checkKeys(sorted);
     String first = sorted.get(0);
-    sorted.sort(BYTE_ORDER);
+    sorted.sort(Wire.BYTE_ORDER);
     return (options, work, done) -> Acquisition.start(core, sorted, first, options, work, done);
   }
 

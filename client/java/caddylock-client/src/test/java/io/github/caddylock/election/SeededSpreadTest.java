@@ -49,7 +49,7 @@ class SeededSpreadTest extends SpreadFixture {
         fewestMoves += keys / replicas.size();
       }
 
-      awaitHolders("g/spread-of-" + keys, replicas.size());
+      awaitHolders(groupOf(keys), replicas.size());
       assertSoon("the loads are even after step " + step, () -> isEven(keys));
       server.advance(Duration.ofSeconds(random.nextInt(40)));
       assertThat(starts).as("the moves until step " + step).hasValue(fewestMoves);

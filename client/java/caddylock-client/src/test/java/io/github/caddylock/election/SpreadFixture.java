@@ -47,6 +47,11 @@ abstract class SpreadFixture {
     return IntStream.range(0, count).mapToObj(i -> "k" + i).toList();
   }
 
+  /** Returns the key with which the replicas of that many keys join their group. */
+  static String groupOf(int keys) {
+    return Spread.membershipKey("g", keys(keys));
+  }
+
   Spread.Builder builder(LockClient client, int keys) {
     return Spread.builder(client, "g", keys(keys))
         .interval(Duration.ofMillis(1))

@@ -42,8 +42,8 @@ class SpreadTest extends SpreadFixture {
     take(2);
     spread(locks, 6).start(this::workForever);
     assertThat(take(4)).extracting(Term::key).containsExactlyInAnyOrder("k2", "k3", "k4", "k5");
-    assertThat(holders("g/spread-of-2")).isOne();
-    assertThat(holders("g/spread-of-6")).isOne();
+    assertThat(holders(groupOf(2))).isOne();
+    assertThat(holders(groupOf(6))).isOne();
   }
 
   @Test
@@ -53,7 +53,7 @@ class SpreadTest extends SpreadFixture {
     List<Term> working = take(3);
     working.sort((a, b) -> Long.compare(a.token(), b.token()));
 
-    rival.acquire("g/spread-of-4", SHARED);
+    rival.acquire(groupOf(4), SHARED);
     assertThat(interrupts.take()).isEqualTo(working.get(2).key());
     assertThat(working).extracting(Term::isHeld).containsExactly(true, true, false);
     assertThat(holders(working.get(2).key())).as("the key during the cleanup").isOne();
@@ -77,13 +77,13 @@ class SpreadTest extends SpreadFixture {
     server.advance(RENEWAL);
     assertThat(interrupts.take()).isEqualTo(lost);
 
-    rival.acquire("g/spread-of-3", SHARED);
-    rival.acquire("g/spread-of-3", SHARED);
+    rival.acquire(groupOf(3), SHARED);
+    rival.acquire(groupOf(3), SHARED);
     assertThat(interrupts.take()).isEqualTo(working.get(1).key());
     var stopped = CompletableFuture.runAsync(spread::stop, action -> new Thread(action).start());
     assertThat(interrupts.take()).isEqualTo(working.get(0).key());
 
-    awaitHolders("g/spread-of-3", 2); // The membership is told after all takers.
+    awaitHolders(groupOf(3), 2); // The membership is told after all takers.
     cleaned.countDown();
     stopped.get();
     assertThat(interrupts).isEmpty();
@@ -103,14 +103,37 @@ class SpreadTest extends SpreadFixture {
     assertThat(terms.take().token()).isGreaterThan(first.token());
   }
 
+  @ParameterizedTest
+  @ValueSource(strings = {"a handover", "a stop"})
+  void checkLockThrowsOnlyAfterALoss(String cause) throws Exception {
+    Spread spread = spread(locks, 2);
+    spread.start(this::workWithSlowCleanup);
+    List<Term> working = take(2);
+    if (cause.equals("a stop")) {
+      new Thread(spread::stop).start();
+    } else {
+      rival.acquire(groupOf(2), SHARED);
+    }
+    String key = interrupts.take();
+    Term told = working.stream().filter(term -> term.key().equals(key)).findAny().orElseThrow();
+    assertThat(told.isHeld()).isFalse();
+    Thread.currentThread().interrupt(); // A task calls it with the interrupt that has told it.
+    told.checkLock();
+    assertThat(Thread.interrupted()).isTrue();
+
+    server.forceRelease(key);
+    server.advance(RENEWAL);
+    assertThatThrownBy(told::checkLock).isInstanceOf(LockLostException.class);
+  }
+
   @Test
   void aLostMembershipStopsNoTask() throws Exception {
     spread(locks, 2).start(this::workForever);
     List<Term> working = take(2);
-    server.forceRelease("g/spread-of-2");
+    server.forceRelease(groupOf(2));
     server.advance(RENEWAL);
     assertThat(errors.take()).isInstanceOf(LockLostException.class);
-    awaitHolders("g/spread-of-2", 1);
+    awaitHolders(groupOf(2), 1);
     assertThat(working).allMatch(Term::isHeld);
   }
 
@@ -124,8 +147,8 @@ class SpreadTest extends SpreadFixture {
               returns.acquire();
             });
     terms.take();
-    server.forceRelease("g/spread-of-1");
-    rival.acquire("g/spread-of-1", SHARED);
+    server.forceRelease(groupOf(1));
+    rival.acquire(groupOf(1), SHARED);
     returns.release(2);
     Term third = take(2).get(1);
 
@@ -173,7 +196,7 @@ class SpreadTest extends SpreadFixture {
     var outcome = spread.start(this::workWithSlowCleanup);
     terms.take();
     var stopped = CompletableFuture.runAsync(spread::stop, action -> new Thread(action).start());
-    awaitHolders("g/spread-of-1", 0);
+    awaitHolders(groupOf(1), 0);
     assertThat(holders("k0")).isOne();
     assertThat(List.of(stopped, outcome)).noneMatch(CompletableFuture::isDone);
 
@@ -200,7 +223,7 @@ class SpreadTest extends SpreadFixture {
         });
     assertThat(stopping.getCount()).isZero();
     assertThat(Thread.interrupted()).isFalse();
-    assertThat(holders("k0") + holders("k1") + holders("g/spread-of-2")).isZero();
+    assertThat(holders("k0") + holders("k1") + holders(groupOf(2))).isZero();
   }
 
   @Test
@@ -256,7 +279,7 @@ class SpreadTest extends SpreadFixture {
           workForever(term);
         };
     assertThatThrownBy(() -> spread(locks, 1).run(task)).isInstanceOf(InterruptedException.class);
-    assertThat(holders("k0") + holders("g/spread-of-1")).isZero();
+    assertThat(holders("k0") + holders(groupOf(1))).isZero();
     assertThat(errors).isEmpty();
   }
 
@@ -266,7 +289,7 @@ class SpreadTest extends SpreadFixture {
     take(2);
     locks.close();
     assertThatThrownBy(outcome::get).hasCauseInstanceOf(LockClientClosedException.class);
-    assertThat(holders("g/spread-of-2")).isZero();
+    assertThat(holders(groupOf(2))).isZero();
     assertThat(errors).isEmpty();
   }
 
@@ -280,7 +303,7 @@ class SpreadTest extends SpreadFixture {
 
     assertThatThrownBy(spread.start(terms::add)::get).cause().isSameAs(denied);
     assertThat(errors).containsExactly(denied);
-    assertThat(holders("g/spread-of-3")).isZero();
+    assertThat(holders(groupOf(3))).isZero();
   }
 
   @ParameterizedTest
@@ -304,7 +327,7 @@ class SpreadTest extends SpreadFixture {
     stoppedAtTheEnd(builder(locks, 1).lease(Duration.ofSeconds(8)).note("web3"))
         .start(this::workForever);
     terms.take();
-    for (String key : List.of("k0", "g/spread-of-1")) {
+    for (String key : List.of("k0", groupOf(1))) {
       assertThat(rival.query(key).leaseLeft()).hasSeconds(8);
       assertThat(rival.holderDetails(key).orElseThrow().note()).isEqualTo("web3");
     }
@@ -315,9 +338,8 @@ class SpreadTest extends SpreadFixture {
     locks.close();
     assertRejected("g", List.of(), "the list of keys is empty");
     assertRejected("g", List.of("a", "b", "a"), "the key \"a\" is listed twice");
-    assertRejected("g", keys(257), "list at most 256");
+    assertRejected("g", keys(257), "the spread has 257 keys; list at most 256, and hash");
     assertRejected("g", List.of("a\n"), "U+000A");
-    assertRejected("g", List.of("g/spread-of-1"), "with which the replicas join");
     assertRejected("", keys(1), "the group is empty");
     assertRejected("g".repeat(1020), keys(1), "write at most 1024");
     assertThat(Spread.of(locks, "g", keys(256))).isNotNull();

@@ -65,7 +65,7 @@ class OutboxTest {
   void stopKeepsAShardUntilItsBatchHasEnded() throws InterruptedException {
     Thread stopping = new Thread(outbox::stop);
     stopping.start();
-    while (rival.holder("billing/outbox/spread-of-16").isPresent()) {
+    while (rival.holder("billing/outbox/spread-of-16-ba0039b7").isPresent()) {
       Thread.sleep(1);
     }
 

@@ -7,13 +7,11 @@ import java.net.InetAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.security.SecureRandom;
 import java.text.Normalizer;
 import java.time.Instant;
 import java.util.Arrays;
 import java.util.Base64;
-import java.util.HexFormat;
 import java.util.regex.Pattern;
 
 /**
@@ -103,7 +101,7 @@ public record ClientId(String text, String name) {
   /** Mixes in the clocks and the pid, because copies of a process may draw equal random bytes. */
   static String uniqueText(byte[] random) {
     String moment = Instant.now() + " " + System.nanoTime() + " " + ProcessHandle.current().pid();
-    MessageDigest hash = sha256();
+    MessageDigest hash = Sha256.newDigest();
     hash.update(random);
     byte[] mixed = Arrays.copyOf(hash.digest(moment.getBytes(UTF_8)), RANDOM_BYTES);
     return Base64.getUrlEncoder().withoutPadding().encodeToString(mixed);
@@ -116,18 +114,9 @@ public record ClientId(String text, String name) {
       return name;
     }
     // The JDK would encode a lone surrogate as a question mark.
-    byte[] encoded =
-        name.replaceAll("\\p{Cs}", Character.toString(Text.REPLACEMENT)).getBytes(UTF_8);
-    String hash = HexFormat.of().formatHex(sha256().digest(encoded)).substring(0, KEPT_END);
+    String valid = name.replaceAll("\\p{Cs}", Character.toString(Text.REPLACEMENT));
+    String hash = Sha256.hex(valid).substring(0, KEPT_END);
     return (ALPHANUMERIC.matcher(name).find() ? name : "client") + "-" + hash;
-  }
-
-  private static MessageDigest sha256() {
-    try {
-      return MessageDigest.getInstance("SHA-256");
-    } catch (NoSuchAlgorithmException e) {
-      throw new IllegalStateException("this JVM lacks SHA-256", e);
-    }
   }
 
   private static String clean(String text) {

@@ -7,7 +7,9 @@ public record Members(List<String> keys, int take) {
   /** The key of a request that follows a list. */
   static final String KEY = "-";
 
-  private static final int MAX_MEMBERS = 256;
+  /** The greatest length of a list. */
+  public static final int MAX_MEMBERS = 256;
+
   private static final int MAX_TAKE = 128;
 
   /** Rejects a list that no server can grant. */

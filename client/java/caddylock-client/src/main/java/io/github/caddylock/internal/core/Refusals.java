@@ -23,9 +23,6 @@ final class Refusals {
       "; the enclosing 'caddylock run' withheld its access token: use --pass-secrets there, "
           + "or set LOCK_ACCESS_TOKEN_FILE in place of its --access-token-file";
 
-  private static final String NEEDS_RANK =
-      "a spread needs the right \"query\" there, or else upgrade the servers";
-
   private Refusals() {}
 
   /** Returns the failure in the reply to a release or renewal, or null. */
@@ -39,7 +36,7 @@ final class Refusals {
   /** Returns the failure in the reply to a request for a rank, or null. */
   static LockException forRank(Reply reply) {
     if (reply.isError()) {
-      return of(reply, explain(reply) + "; " + NEEDS_RANK);
+      return of(reply);
     }
     return reply.rank() == null ? new ServersTooOldException() : null;
   }

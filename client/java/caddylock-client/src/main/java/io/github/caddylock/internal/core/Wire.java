@@ -4,6 +4,8 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.github.caddylock.LockOptions;
 import java.time.Duration;
+import java.util.Arrays;
+import java.util.Comparator;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
@@ -18,6 +20,13 @@ public final class Wire {
 
   /** A wait of ten years tells the server that a waiter is a candidate, and is not stuck. */
   public static final Duration CANDIDATE_WAIT = Duration.ofDays(3650);
+
+  /**
+   * The order of the clients in all languages. The order of UTF-16 differs, and could deadlock with
+   * them.
+   */
+  public static final Comparator<String> BYTE_ORDER =
+      (a, b) -> Arrays.compareUnsigned(a.getBytes(UTF_8), b.getBytes(UTF_8));
 
   private static final int MAX_KEY = 1024;
   private static final Pattern TIME = Pattern.compile("(\\d{1,10})(?:\\.(\\d{1,3}))?");

@@ -29,13 +29,14 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** What a replica of the key "k" sends, and how it takes the answers to its polls. */
 @Timeout(value = 120, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 class SpreadRequestsTest extends ScriptedFixture {
-  private static final String POLL = "K+rank=7 0 who g/spread-of-1";
-  private static final String NO_RANK = "W# 7 1 0 - g/spread-of-1";
-  private static final String DENIED = "E# K denied g/spread-of-1";
+  private static final String GROUP = "g/spread-of-1-8254c329";
+  private static final String POLL = "K+rank=7 0 who " + GROUP;
+  private static final String NO_RANK = "W# 7 1 0 - " + GROUP;
+  private static final String DENIED = "E# K denied " + GROUP;
 
   private final BlockingQueue<Term> terms = new LinkedBlockingQueue<>();
   private final BlockingQueue<Exception> errors = new LinkedBlockingQueue<>();
-  private volatile String rank = "W#+rank=1 7 1 0 - g/spread-of-1";
+  private volatile String rank = "W#+rank=1 7 1 0 - " + GROUP;
   private Spread spread;
 
   @BeforeEach
@@ -65,7 +66,7 @@ class SpreadRequestsTest extends ScriptedFixture {
     spread.start(this::work);
     terms.take();
     assertThat(requests())
-        .containsExactly("A+offer 30/* 315360000 g/spread-of-1", POLL, "L 1 k", "A 30 315360000 -");
+        .containsExactly("A+offer 30/* 315360000 " + GROUP, POLL, "L 1 k", "A 30 315360000 -");
   }
 
   static List<Exception> signsOfAStop() {
@@ -104,7 +105,7 @@ class SpreadRequestsTest extends ScriptedFixture {
     assertThatThrownBy(() -> spread.run(terms::add))
         .isInstanceOf(failureOf(reply))
         .hasMessageContaining("upgrade the servers");
-    assertThat(requests()).hasSize(3).endsWith(POLL, "R 7 g/spread-of-1");
+    assertThat(requests()).hasSize(3).endsWith(POLL, "R 7 " + GROUP);
   }
 
   @ParameterizedTest
@@ -141,7 +142,7 @@ class SpreadRequestsTest extends ScriptedFixture {
   void theRankZeroNeitherStartsNorStopsATaker() throws Exception {
     spread.start(this::work);
     Term term = terms.take();
-    rank = "W#+rank=0 6 1 0 - g/spread-of-1";
+    rank = "W#+rank=0 6 1 0 - " + GROUP;
 
     awaitFurtherPolls();
     assertThat(requests()).containsOnlyOnce("L 1 k");
@@ -156,7 +157,7 @@ class SpreadRequestsTest extends ScriptedFixture {
     assertSoon("the poll is sent", () -> requests().contains(POLL));
     spread.stop();
     outcome.get();
-    assertThat(requests()).endsWith(POLL, "R 7 g/spread-of-1");
+    assertThat(requests()).endsWith(POLL, "R 7 " + GROUP);
     assertThat(errors).isEmpty();
   }
 
@@ -181,7 +182,7 @@ class SpreadRequestsTest extends ScriptedFixture {
           }
         });
     terms.take();
-    rank = "W#+rank=2 6 2 0 - g/spread-of-1";
+    rank = "W#+rank=2 6 2 0 - " + GROUP;
     told.await();
     spread.stop();
   }
