@@ -26,6 +26,8 @@ type replica struct {
 
 	// Only the membership's goroutine uses these fields.
 	share int
+	// memberToken is the token of the latest membership. A replica that has stepped aside still polls with it.
+	memberToken uint64
 	// answered reports whether any poll has had an answer.
 	answered bool
 	// lastPoll keeps an outage or a rollback of the servers from being reported in each interval.
@@ -39,6 +41,8 @@ type replica struct {
 	takers []*taker
 	// working has the keys whose work has not returned, even if their locks are lost.
 	working map[string]bool
+	// stuck has those of them that a taker has had to give back, and whether the replica has reported that.
+	stuck map[string]bool
 }
 
 // pollResult tells the ways apart in which a poll can end.
@@ -58,7 +62,7 @@ type taker struct {
 const noKey = math.MaxUint64
 
 func newReplica(ctx context.Context, s *Spread, work func(context.Context, string) error) *replica {
-	r := &replica{Spread: s, work: work, working: map[string]bool{}}
+	r := &replica{Spread: s, work: work, working: map[string]bool{}, stuck: map[string]bool{}}
 	r.ctx, r.end = context.WithCancelCause(ctx)
 	return r
 }
@@ -68,36 +72,95 @@ func newReplica(ctx context.Context, s *Spread, work func(context.Context, strin
 func (r *replica) run() error {
 	membership := *r.membership
 	membership.onError = func(err error) { r.report("the replica is out of its group, and will join again", err) }
-	r.end(membership.Run(r.ctx, r.followRank))
+	for r.ctx.Err() == nil {
+		if err := membership.Run(r.ctx, r.followRank); err != nil {
+			r.end(err)
+		}
+		r.stayOutside()
+	}
 	r.running.Wait()
 	return context.Cause(r.ctx)
 }
 
-// followRank adjusts the takers once in each interval, until the membership's context ends.
+// followRank polls once in each interval, until the membership's context ends or the replica steps aside.
+//
+// The shares add up to the number of keys, so only this replica has room for a key that is stuck here. When
+// it leaves the group, the shares of the others grow, and one of them takes that key.
 func (r *replica) followRank(ctx context.Context) error {
+	r.memberToken = client.TokenFrom(ctx)
 	for ; ctx.Err() == nil; r.membership.pause(ctx) {
-		rank, members, err := forspread.Rank(ctx, r.membership.locks, r.membership.key, client.TokenFrom(ctx))
-		poll := pollResult{failed: err != nil, tooOld: errors.Is(err, forspread.ErrNoRank), refused: isLasting(err)}
-		switch {
-		case ctx.Err() != nil, errors.Is(err, client.ErrClosed):
+		rank, members, err := r.poll(ctx)
+		if errors.Is(err, client.ErrClosed) {
 			<-ctx.Done() // Close is about to end it.
-			return nil
-		case poll.tooOld && !r.answered:
-			r.end(err)
-			return nil
-		case poll.refused && !r.answered:
-			r.end(fmt.Errorf(`%w; a spread needs the right "query" there, or else upgrade the servers`, err))
-			return nil
-		case poll.failed && poll != r.lastPoll:
-			r.report("the replica did not learn its rank, and keeps its share", err)
-		case rank > 0:
-			r.share = (len(r.keys) + members - rank) / members
 		}
-		r.lastPoll = poll
-		r.answered = r.answered || !poll.failed
-		r.adjustTakers()
+		if rank > 0 && members > 1 && r.hasStuckKey() {
+			r.reportStuckKeys()
+			break
+		}
 	}
 	return nil
+}
+
+// stayOutside keeps the share of a replica that has stepped aside, until it must join again or has ended.
+// Without a member, nobody would take the keys beyond that share. After a lasting refusal, the replica could
+// not learn whether a member is left.
+func (r *replica) stayOutside() {
+	for r.membership.pause(r.ctx); r.ctx.Err() == nil; r.membership.pause(r.ctx) {
+		_, members, err := r.poll(r.ctx)
+		groupIsEmpty := err == nil && members == 0
+		if !r.hasStuckKey() || groupIsEmpty || isLasting(err) {
+			return
+		}
+		r.reportStuckKeys()
+	}
+}
+
+// poll asks for the replica's rank, and adjusts the takers. The share stays as it was without a rank above 0.
+func (r *replica) poll(ctx context.Context) (rank, members int, err error) {
+	rank, members, err = forspread.Rank(ctx, r.membership.locks, r.membership.key, r.memberToken)
+	poll := pollResult{failed: err != nil, tooOld: errors.Is(err, forspread.ErrNoRank), refused: isLasting(err)}
+	switch {
+	case ctx.Err() != nil, errors.Is(err, client.ErrClosed):
+		return 0, 0, cmp.Or(err, ctx.Err())
+	case poll.tooOld && !r.answered:
+		r.end(err)
+		return 0, 0, err
+	case poll.refused && !r.answered:
+		r.end(fmt.Errorf(`%w; a spread needs the right "query" there, or else upgrade the servers`, err))
+		return 0, 0, err
+	case poll.failed && poll != r.lastPoll:
+		r.report("the replica did not learn its rank, and keeps its share", err)
+	case rank > 0:
+		r.share = (len(r.keys) + members - rank) / members
+	}
+	r.lastPoll = poll
+	r.answered = r.answered || !poll.failed
+	r.adjustTakers()
+	return rank, members, err
+}
+
+func (r *replica) hasStuckKey() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.stuck) > 0
+}
+
+// reportStuckKeys reports each key once for as long as it is stuck.
+func (r *replica) reportStuckKeys() {
+	var keys []string
+	r.mu.Lock()
+	for key, reported := range r.stuck {
+		if !reported {
+			keys = append(keys, key)
+			r.stuck[key] = true
+		}
+	}
+	r.mu.Unlock()
+
+	for _, key := range keys {
+		r.report("the replica has a stuck key",
+			fmt.Errorf("the work on %q has lost its lock but still runs, so the replica steps aside until it returns", key))
+	}
 }
 
 // adjustTakers starts or stops takers until their number is the share. The oldest locks stay.
@@ -163,7 +226,13 @@ func (r *replica) workOn(ctx context.Context, t *taker, key string) error {
 func (r *replica) beginWork(ctx context.Context, t *taker, key string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if ctx.Err() != nil || r.working[key] {
+	if ctx.Err() != nil {
+		return false
+	}
+	if r.working[key] {
+		if _, known := r.stuck[key]; !known {
+			r.stuck[key] = false
+		}
 		return false
 	}
 	r.working[key] = true
@@ -175,6 +244,7 @@ func (r *replica) endWork(key string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.working, key)
+	delete(r.stuck, key)
 }
 
 func (r *replica) report(message string, err error) {

@@ -85,6 +85,9 @@ func checkSpread(group, memberKey string, keys []string) error {
 // interval. Errors go to the function of [WithErrorHandler], one at a time, or else to the log as in
 // [Election.Start]. It is no error if work returns its context's error after it was told to stop.
 //
+// If work does not return after a loss, the replica reports that and leaves the group, so that another
+// replica takes the key. It keeps its other keys meanwhile, and joins again when that work has returned.
+//
 // The replica ends with ctx, and Run then returns the context's error. Run also fails if the client is
 // closed, if the server refuses a key, the lease or the credentials, or if it is too old for a spread. In each
 // case the replica leaves the group at once, and Run returns when all its work has.

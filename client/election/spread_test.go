@@ -262,6 +262,108 @@ func TestReplicaGivesBackAKeyOnWhichItsEarlierWorkStillRuns(t *testing.T) {
 	})
 }
 
+// neverStopping returns work that runs until the test ends.
+func neverStopping(t *testing.T) func(context.Context, string) error {
+	return func(context.Context, string) error {
+		<-t.Context().Done()
+		return nil
+	}
+}
+
+// stepAside starts two replicas of six keys, and takes the oldest key from hung work of the first.
+func stepAside(t *testing.T, server *locktest.Server) (sick, healthy *watchedReplica, finish func()) {
+	var hangs atomic.Value
+	finished, finish := context.WithCancel(t.Context())
+	noticed := make(chan struct{})
+	sick = runReplica(t, server.NewClient(), shards(6), func(ctx context.Context, key string) error {
+		<-ctx.Done()
+		if hangs.CompareAndSwap(key, "") {
+			close(noticed)
+			<-finished.Done()
+		}
+		return ctx.Err()
+	})
+	healthy = runReplica(t, server.NewClient(), shards(6), untilTold)
+
+	key := sick.keys()[0]
+	hangs.Store(key)
+	server.Lose(key)
+	<-noticed
+	time.Sleep(3*election.DefaultInterval + time.Millisecond)
+	if !slices.Contains(healthy.keys(), key) {
+		t.Fatalf("the healthy replica has %q three intervals after the loss of %s", healthy.keys(), key)
+	}
+	return sick, healthy, finish
+}
+
+func TestStuckReplicaStepsAsideUntilItsWorkReturns(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *locktest.Server) {
+		sick, healthy, finish := stepAside(t, server)
+		time.Sleep(time.Minute)
+		wantHolders(t, server, groupOf6, 1)
+		healthy.wantState(t, 4, 4, 0)
+		if err := sick.wantState(t, 3, 6, 1)[0]; !strings.Contains(err.Error(), fmt.Sprintf("%q has lost", sick.keys()[0])) {
+			t.Errorf("%q does not name the stuck key", err)
+		}
+
+		finish()
+		time.Sleep(3 * election.DefaultInterval)
+		wantHolders(t, server, groupOf6, 2)
+		healthy.wantState(t, 3, 4, 0)
+		want(t, sick.wantState(t, 3, 7, 2)[1], client.ErrLost)
+	})
+}
+
+func TestStuckReplicaJoinsAgainWhenItsLastPeerHasLeft(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *locktest.Server) {
+		sick, healthy, _ := stepAside(t, server)
+		healthy.cancel()
+		time.Sleep(time.Minute)
+		sick.wantState(t, 6, 9, 1)
+		wantHolders(t, server, groupOf6, 1)
+
+		// The key is still stuck, so the replica gives the next peer its share and steps aside, without a report.
+		next := runReplica(t, server.NewClient(), shards(6), untilTold)
+		time.Sleep(election.DefaultInterval)
+		wantHolders(t, server, groupOf6, 1)
+		next.wantState(t, 3, 3, 0)
+		sick.wantState(t, 4, 9, 1)
+	})
+}
+
+func TestReplicaThatHasSteppedAsideReplacesItsTakers(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *locktest.Server) {
+		server.Hold(groupOf2, client.Shared())
+		r := runReplica(t, server.NewClient(), shards(2), neverStopping(t))
+		first := r.keys()[0]
+		other := server.Hold(shards(2)[1-slices.Index(shards(2), first)])
+		server.Lose(first)
+		time.Sleep(time.Minute)
+		wantHolders(t, server, groupOf2, 1)
+
+		server.Hold(first)
+		want(t, other.Release(t.Context()), nil)
+		time.Sleep(election.DefaultInterval)
+		r.wantState(t, 2, 2, 1)
+	})
+}
+
+func TestReplicaThatHasSteppedAsideReportsAFurtherStuckKey(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *locktest.Server) {
+		r := runReplica(t, server.NewClient(), shards(2), neverStopping(t))
+		server.Lose("shard/0")
+		time.Sleep(time.Minute)
+		server.Hold(groupOf2, client.Shared())
+		time.Sleep(time.Minute)
+		r.wantState(t, 2, 2, 1)
+
+		server.Hold("shard/0")
+		server.Lose("shard/1")
+		time.Sleep(time.Minute)
+		r.wantState(t, 2, 2, 2)
+	})
+}
+
 // Work that hangs after a loss must not make its replica give up a key that it still holds.
 func TestWorkWithALostLockDoesNotCountTowardsTheShare(t *testing.T) {
 	inBubble(t, func(t *testing.T, server *locktest.Server) {
