@@ -30,7 +30,7 @@ var (
 //
 //	# > PATTERN            the next line of the output or of standard error; any other line fails
 //	# recipe PAGE TEXT     stands for the first code block of that page which contains the text
-//	# Not in release 0.19  the command of that release leaves the script out
+//	# Not in release 0.20  the command of that release leaves the script out
 //
 // Every library plays testdata/day/library.txt. CADDYLOCK_BINARY names another program for the nodes.
 func TestOrdinaryDayIsQuiet(t *testing.T) {

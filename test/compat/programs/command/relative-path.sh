@@ -6,6 +6,5 @@ chmod +x node_modules/.bin/lint-all
 PATH=./node_modules/.bin:$PATH caddylock run job -- lint-all
 echo "$?"
 
-# Differs from release 0.19: it refused the program, and exited with 127.
 # > linted
 # > 0

@@ -13,5 +13,4 @@ chmod +x new/report
 caddylock release job "$token"
 wait
 
-# Differs from release 0.19: it started the program that it had found before its wait.
 # > new
