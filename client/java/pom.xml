@@ -6,7 +6,7 @@
 
   <groupId>io.github.caddylock</groupId>
   <artifactId>caddylock-parent</artifactId>
-  <version>0.20.0</version>
+  <version>0.21.0</version>
   <packaging>pom</packaging>
 
   <name>caddylock for Java</name>

@@ -10,7 +10,7 @@ import (
 
 // Number is the release that this source tree is, or leads to. After you change it, run
 // "go generate ./internal/version", which copies it into the manifests of the other languages.
-const Number = "0.20.0"
+const Number = "0.21.0"
 
 //go:generate go test -run TestManifestsHaveTheNumber -update
 

@@ -7,7 +7,7 @@
   <parent>
     <groupId>io.github.caddylock</groupId>
     <artifactId>caddylock-parent</artifactId>
-    <version>0.20.0</version>
+    <version>0.21.0</version>
   </parent>
 
   <artifactId>caddylock-client</artifactId>

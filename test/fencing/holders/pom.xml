@@ -6,7 +6,7 @@
   <parent>
     <groupId>io.github.caddylock</groupId>
     <artifactId>caddylock-parent</artifactId>
-    <version>0.20.0</version>
+    <version>0.21.0</version>
     <relativePath>../../../client/java</relativePath>
   </parent>
 
