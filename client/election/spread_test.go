@@ -331,6 +331,20 @@ func TestStuckReplicaJoinsAgainWhenItsLastPeerHasLeft(t *testing.T) {
 	})
 }
 
+func TestReplicaThatHasSteppedAsideEndsWithoutFinishingItsPause(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *locktest.Server) {
+		sick, _, finish := stepAside(t, server)
+		time.Sleep(election.DefaultInterval / 2)
+		stoppedAt := time.Now()
+		sick.cancel()
+		finish()
+		want(t, <-sick.ended, context.Canceled)
+		if took := time.Since(stoppedAt); took > 0 {
+			t.Errorf("the replica ended after %s, want at once", took)
+		}
+	})
+}
+
 func TestReplicaThatHasSteppedAsideReplacesItsTakers(t *testing.T) {
 	inBubble(t, func(t *testing.T, server *locktest.Server) {
 		server.Hold(groupOf2, client.Shared())

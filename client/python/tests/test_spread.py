@@ -10,7 +10,7 @@ from caddylock import ClientClosed, LockError, LockLost, Refused
 from caddylock._core.queries import Rank
 from caddylock.spread import AsyncSpread, Spread
 from caddylock.testing import FakeServer
-from replicas import Group, membership
+from replicas import Group, Replica, membership
 from support import PATIENCE, until
 
 NO_RANK = b"W 1 1 0 -"  # the answer of a server that does not know the fact
@@ -129,8 +129,8 @@ def test_work_whose_lock_is_lost_is_never_cancelled_again(group: Group, cause: s
         replica.begin_stop()
         until(lambda: not group.rival.holder(membership("a")))
     job.finish()
-    until(lambda: replica.errors)
-    assert (job.told, type(replica.errors[0])) == (1, LockLost)
+    until(lambda: LockLost in map(type, replica.errors))
+    assert job.told == 1
 
 
 def test_a_taker_gives_back_a_key_on_which_earlier_work_still_runs(group: Group) -> None:
@@ -141,6 +141,44 @@ def test_a_taker_gives_back_a_key_on_which_earlier_work_still_runs(group: Group)
     assert replica.jobs == [job]
     job.finish()
     until(lambda: len(replica.jobs) == 2)
+
+
+def stepped_aside(group: Group, **options: object) -> Replica:
+    """Return a replica that has left its group to another member, because "a" is stuck."""
+    replica = group.join(["a"], stubborn=True, **options)
+    replica.working_on(1)
+    group.rival.acquire(membership("a"), shared=True)
+    group.server.lose("a")
+    until(lambda: group.rival.holder(membership("a")).holders == 1)
+    return replica
+
+
+def test_a_stop_does_not_wait_for_an_unanswered_poll_outside_the_group(group: Group) -> None:
+    replica = stepped_aside(group)
+    with group.server._mutex:
+        group.answer_to_polls, polls = b"", group.count(b"+rank=")
+    until(lambda: group.count(b"+rank=") > polls)
+    replica.stop()
+    assert replica.outcome.result() is None
+    assert [type(error) for error in replica.errors] == [LockError, LockLost]
+
+
+def test_a_stop_ends_the_pause_outside_the_group(group: Group) -> None:
+    def lengthen_the_pause(_: Exception) -> None:
+        group.replicas[0].spread._interval = 3600
+
+    replica = stepped_aside(group, on_error=lengthen_the_pause)
+    replica.stop()
+    assert replica.outcome.result() is None
+
+
+def test_a_handler_that_raises_at_a_stuck_key_ends_the_replica(group: Group) -> None:
+    def give_up(error: Exception) -> None:
+        raise RuntimeError(error)
+
+    replica = stepped_aside(group, on_error=give_up)
+    replica.stubborn = False
+    assert "steps aside" in str(replica.outcome.exception(PATIENCE))
 
 
 def test_work_that_returns_or_fails_never_ends_the_replica(group: Group) -> None:

@@ -9,7 +9,6 @@ import { type Outcome, Release } from "./core/release.js";
 import { Repeatable, refusal } from "./core/repeatable.js";
 import type { Runtime } from "./core/runtime.js";
 import type { Session } from "./core/session.js";
-import { Sleeper } from "./core/sleeper.js";
 import { codeOf, formatTime, type Reply, type Request } from "./core/wire.js";
 import { ClientClosedError, LockTimeoutError } from "./errors.js";
 import { checkCallback, settleResult } from "./input/callback.js";
@@ -306,8 +305,7 @@ export class LockClient implements AsyncDisposable {
 
   /** @internal Waits by the client's clock, which a fake moves, or until the signal aborts. */
   sleep(time: number, signal: AbortSignal): Promise<void> {
-    const { clock } = this.#session;
-    return new Sleeper(clock, signal).sleep(clock.now() + time);
+    return this.#session.pause(time, signal);
   }
 
   async #acquire(

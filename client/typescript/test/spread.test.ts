@@ -188,6 +188,48 @@ test("a taker gives back a key on which the replica's earlier work still runs", 
   assert.deepEqual([member.keys, member.running.size], [["s0"], 1]);
 });
 
+/** Returns a replica with the share 0, which has left its group because "s0" is stuck. */
+async function steppedAside(stage: Stage): Promise<Member> {
+  const member = new Member(stage.client, 1);
+  member.stubborn = true;
+  await stage.clock.advance(0);
+  stage.table.expire("s0");
+  await stage.clock.advance(LEASE);
+  stage.intercept = (line) =>
+    isPoll(line) ? `W#${tagOf(line)}+rank=2 7 2 0 - ${groupOf(1)}` : undefined;
+  await stage.clock.advance(INTERVAL);
+  assert.deepEqual(stage.table.keys(), []);
+  assert.match(member.errors.join(), /"s0" has lost its lock/);
+  return member;
+}
+
+test("a stop ends the pause and the poll of a replica that has stepped aside", async () => {
+  for (const time of [0, INTERVAL]) {
+    const stage = newStage({ unavailableAfter: HOUR });
+    const member = await steppedAside(stage);
+    stage.intercept = (line) => (isPoll(line) ? "" : undefined);
+    await stage.clock.advance(time);
+    member.finish();
+    assert.equal(await isPending(member.spread.stop()), false);
+  }
+});
+
+test("a replica outside its group keeps the process running, and ends with the client", async () => {
+  const stage = newStage();
+  let keptAlive = false;
+  stage.network.keepAlive = (on) => {
+    keptAlive = on;
+  };
+  const member = await steppedAside(stage);
+  member.finish();
+  await stage.clock.advance(0);
+  assert.equal(keptAlive, true);
+
+  const ended = assert.rejects(member.run, ClientClosedError);
+  await stage.client.close();
+  assert.deepEqual([await isPending(ended), keptAlive], [false, false]);
+});
+
 test("work that returns or fails runs again after each interval, and ends no run", async () => {
   const stage = newStage();
   const errors: unknown[] = [];

@@ -4,6 +4,10 @@ A replica is a member of its group while it holds the shared key that names its 
 its rank among the holders, which gives its share of the keys. For each key of its share it runs
 a taker, which waits for any free key, works on it, releases it and ends. Exclusion comes from the
 takers' locks alone, so an outdated share can make the load uneven, but never gives two holders.
+
+A key is stuck if a taker has given it back because earlier work on it still runs. The shares add up
+to the number of keys, so no other replica has room for it. The replica therefore steps aside: it
+leaves the group, which enlarges the other shares, and keeps its own share outside.
 """
 
 from __future__ import annotations
@@ -26,7 +30,15 @@ from ._errors import AcquireCancelled, ClientClosed, LockError, Refused
 from ._io.looped import start
 from ._logging import reporting
 from ._sync import Client, Lock, _run_until_cancelled
-from .election import AsyncElection, AsyncTerm, Election, Term, _BaseElection, _can_pass
+from .election import (
+    AsyncElection,
+    AsyncTerm,
+    Election,
+    Term,
+    _BaseElection,
+    _can_pass,
+    _setting_on,
+)
 
 _E = TypeVar("_E", Election, AsyncElection)
 
@@ -51,6 +63,8 @@ class _Taker:
 
     lock: Lock | aio.Lock | None = None  # from the start of the work
     failure: Exception | None = None  # of the work
+    stuck = False  # A later taker has had to give the key back.
+    reported_stuck = False
 
     def __init__(self) -> None:
         self.stop = Cancellation()
@@ -67,6 +81,8 @@ class _Taker:
 
 class _Replica(Generic[_E]):
     """One `run` or `start`. Only its poll changes the share and starts takers."""
+
+    _member: Lock | aio.Lock  # the latest membership, with whose token the replica polls
 
     def __init__(
         self,
@@ -139,8 +155,9 @@ class _Replica(Generic[_E]):
                     "the spread for %r goes on after an error: %s", self._spread._key, error
                 )
 
-    def _new_poll(self, membership: Lock | aio.Lock) -> Rank:
-        return Rank(membership._runner.core, encode_key(membership.key), membership.token)
+    def _new_poll(self) -> Rank:
+        member = self._member
+        return Rank(member._runner.core, encode_key(member.key), member.token)
 
     def _polled(self, poll: Rank) -> None:
         """Take the share from a poll that has ended, and match the takers to it."""
@@ -162,6 +179,30 @@ class _Replica(Generic[_E]):
                 self._report(error)
             self._poll_failure = failure
         self._match_share()
+
+    def _stuck(self) -> dict[str, _Taker]:
+        return {key: taker for key, taker in self._working.copy().items() if taker.stuck}
+
+    def _must_step_aside(self, poll: Rank) -> bool:
+        rank, members = poll.place() or (0, 0)
+        return rank > 0 and members > 1 and bool(self._stuck())
+
+    def _must_join_again(self, poll: Rank) -> bool:
+        """Report whether a replica that has stepped aside has no reason left to stay outside.
+
+        Without a member, nobody would take the keys beyond its share. After a lasting refusal, it
+        could not learn whether a member is left.
+        """
+        is_refused = poll.error is not None and not _can_pass(poll.error)
+        return not self._stuck() or poll.place() == (0, 0) or is_refused
+
+    def _report_stuck_keys(self) -> None:
+        """Report each key once for as long as it is stuck."""
+        for key, taker in self._stuck().items():
+            if not taker.reported_stuck and not self._stop.cancelled:
+                taker.reported_stuck = True
+                problem = f"the work on {key!r} has lost its lock but still runs"
+                self._report(LockError(f"{problem}, so the replica steps aside until it returns"))
 
     def _match_share(self) -> None:
         share = self._share
@@ -199,7 +240,9 @@ class _Replica(Generic[_E]):
 
         After a loss the key is free at the server, while this replica's work on it may still run.
         """
-        if self._working.setdefault(lock.key, taker) is not taker:
+        worker = self._working.setdefault(lock.key, taker)
+        if worker is not taker:
+            worker.stuck = True
             yield False
             return
         try:
@@ -248,7 +291,9 @@ class ThreadReplica(_Replica[Election]):
     def run(self) -> None:
         with self._serving():
             try:
-                self._membership.run(self._poll)
+                while not self._stop.cancelled:
+                    self._membership.run(self._follow_rank)
+                    self._stay_outside()
             except Exception as error:
                 self._end(error)
             finally:
@@ -256,12 +301,27 @@ class ThreadReplica(_Replica[Election]):
                 for thread in self._live_threads():
                     thread.join()
 
-    def _poll(self, membership: Term) -> None:
+    def _follow_rank(self, membership: Term) -> None:
+        self._member = membership._lock
         while membership.held:
-            poll = self._new_poll(membership._lock)
-            _run_until_cancelled(membership._lock._runner, poll, self._stop)
-            self._polled(poll)
+            if self._must_step_aside(self._poll()):
+                self._report_stuck_keys()
+                return
             membership.ended.wait(self._spread._interval)
+
+    def _stay_outside(self) -> None:
+        while not self._stop.cancelled:
+            with _setting_on(self._stop, stopped := threading.Event()):
+                stopped.wait(self._spread._interval)
+            if self._stop.cancelled or self._must_join_again(self._poll()):
+                return
+            self._report_stuck_keys()
+
+    def _poll(self) -> Rank:
+        poll = self._new_poll()
+        _run_until_cancelled(self._member._runner, poll, self._stop)
+        self._polled(poll)
+        return poll
 
     def _start_taker(self, taker: _Taker) -> None:
         run = self._context.copy().run
@@ -309,7 +369,9 @@ class TaskReplica(_Replica[AsyncElection]):
         with self._serving():
             self._add_task(self._await_canary())
             try:
-                await self._membership.run(self._poll)
+                while not self._stop.cancelled:
+                    await self._membership.run(self._follow_rank)
+                    await self._until_stopped(self._stay_outside)
             except Exception as error:
                 self._end(error)
             finally:
@@ -337,16 +399,45 @@ class TaskReplica(_Replica[AsyncElection]):
         if cancellation:
             raise cancellation
 
-    async def _poll(self, membership: AsyncTerm) -> None:
+    async def _follow_rank(self, membership: AsyncTerm) -> None:
+        self._member = membership._lock
         while membership.held:
-            poll, runner = self._new_poll(membership._lock), membership._lock._runner
-            try:
-                await start(runner, poll)
-            except asyncio.CancelledError:
-                runner.post(poll.end)
-                raise
-            self._polled(poll)
+            if self._must_step_aside(await self._poll()):
+                self._report_stuck_keys()
+                # If the error handler has ended the replica, a cancellation is due. It must reach
+                # this task here, and not in the release.
+                await asyncio.sleep(0)
+                return
             await asyncio.sleep(self._spread._interval)
+
+    async def _until_stopped(self, step: Callable[[], Coroutine[object, object, None]]) -> None:
+        """Run a step in a private task, which a stop cancels. No work of the user may run there."""
+        if self._stop.cancelled:
+            return
+        task = asyncio.create_task(step(), name="caddylock-spread")
+        try:
+            with self._stop._calling(task.cancel):
+                await task
+        except asyncio.CancelledError:
+            if not self._stop.cancelled:
+                raise
+
+    async def _stay_outside(self) -> None:
+        while True:
+            await asyncio.sleep(self._spread._interval)
+            if self._must_join_again(await self._poll()):
+                return
+            self._report_stuck_keys()
+
+    async def _poll(self) -> Rank:
+        poll, runner = self._new_poll(), self._member._runner
+        try:
+            await start(runner, poll)
+        except asyncio.CancelledError:
+            runner.post(poll.end)
+            raise
+        self._polled(poll)
+        return poll
 
     def _start_taker(self, taker: _Taker) -> None:
         self._context.run(self._add_task, self._take(taker))

@@ -85,6 +85,10 @@ class Spread(_BaseSpread[Client, "tuple[int, Future[None]]"], _InThreads):
         takes a key again. But an error that does not derive from `Exception`, as from `sys.exit`,
         ends the replica.
 
+        If `work` does not return after a loss, the replica reports that and leaves the group, so
+        that another replica takes the key. It keeps its other keys meanwhile, and joins again when
+        that work has returned.
+
         `run` ends after `stop`, when all work has returned. It raises `ClientClosed`, `Refused` for
         the keys, the lease or the credentials, and `LockError` if the servers are too old.
         """

@@ -40,7 +40,7 @@ export interface ElectionOptions {
 export interface SpreadOptions extends ElectionOptions {
   /**
    * Receives the errors that the replica outlives, and the refusal that ends a `start`. An error of
-   * the work is followed by its key. It may throw to end `run`.
+   * the work, or about work that hangs, is followed by its key. It may throw to end `run`.
    */
   onError?: ((error: unknown, key?: string) => unknown) | undefined;
 }

@@ -1,9 +1,13 @@
 // A replica holds a shared key, its membership, and computes its share from its rank there. For each
 // key of the share it runs a taker, which is a candidate that makes one attempt at any of the keys.
 // Only the takers' locks exclude other workers, so a wrong share can cost evenness but not safety.
+//
+// A key is stuck if a taker has given it back because earlier work on it still runs. The shares add
+// up to the number of keys, so no other replica has room for it. The replica therefore steps aside:
+// it leaves the group, which enlarges the other shares, and keeps its own share outside.
 
 import { unwatch, watch } from "../core/abort.js";
-import { LockError, LockRefusedError } from "../errors.js";
+import { ClientClosedError, LockError, LockRefusedError } from "../errors.js";
 import { REFUSALS } from "../refusals.js";
 import { quote } from "../text.js";
 import type { Lock } from "../types.js";
@@ -26,6 +30,13 @@ export interface SpreadTerm extends Term {
 
 /** Gets the errors that a replica outlives. A rejection ends the replica. */
 export type Report = (event: string, error: unknown, key?: string) => Promise<unknown>;
+
+/** The answer to a poll, or why there is none. */
+interface Poll {
+  readonly rank?: number;
+  readonly holders?: number;
+  readonly error?: unknown;
+}
 
 class ServersTooOld extends LockError {
   constructor() {
@@ -52,11 +63,15 @@ export class Replica {
   #fault: { readonly error: unknown } | undefined;
   /** It is undefined until a server has told the replica a rank. */
   #share: number | undefined;
+  /** The token of the latest membership. A replica that has stepped aside still polls with it. */
+  #memberToken = 0n;
   /** The class of the last poll's error. It keeps an outage from being reported in each interval. */
   #lastPollError: unknown;
   readonly #takers = new Map<Taker, Promise<void>>();
   /** The keys whose work is running, even if their locks are lost. */
   readonly #working = new Set<string>();
+  /** Those of them that are stuck, and whether the replica has reported that. */
+  readonly #stuck = new Map<string, boolean>();
 
   constructor(
     private readonly campaigns: Campaigns,
@@ -66,7 +81,7 @@ export class Replica {
     private readonly report: Report,
   ) {}
 
-  /** Stays a member until a stop or a fault, and then waits for all work. */
+  /** Serves its share until a stop or a fault, and then waits for all work. */
   async run(): Promise<void> {
     const { campaigns } = this;
     if (campaigns.stopped.aborted) return;
@@ -76,8 +91,10 @@ export class Replica {
     const serve = (lock: Lock) => serveTerm(lock, signal, (term) => this.#followRank(term));
     while (!signal.aborted) {
       const failure = await campaigns.attempt(this.membership, signal, serve, "shared");
-      await this.#handle("is out of its group, and will join again", failure);
-      await campaigns.pause(signal);
+      if (failure) {
+        await this.#handle("is out of its group, and will join again", failure);
+        await campaigns.pause(signal);
+      } else await this.#stayOutside();
     }
 
     unwatch(campaigns.stopped, this.#end);
@@ -106,29 +123,66 @@ export class Replica {
     }
   }
 
-  /** Adjusts the takers once in each interval, until the membership ends. */
+  /** Polls once in each interval, until the membership ends or the replica steps aside. */
   async #followRank(member: Term): Promise<void> {
     const { locks, interval } = this.campaigns;
+    this.#memberToken = member.token;
     while (member.held) {
-      await this.#poll(member);
-      if (!member.held) return;
-      this.#keepTakers(this.#share ?? 0);
+      const { rank = 0, holders = 0 } = await this.#poll(member.signal);
+      if (rank > 0 && holders > 1 && this.#stuck.size > 0) return this.#reportStuckKeys();
       await locks.sleep(interval, member.signal);
     }
   }
 
-  /** Sets the share from the replica's rank. Without a rank, the share stays as it was. */
-  async #poll(member: Term): Promise<void> {
-    const { token, signal } = member;
+  /**
+   * Keeps the share of a replica that has stepped aside, until it must join again or has ended.
+   * Without a member, nobody would take the keys beyond that share. After a lasting refusal, the
+   * replica could not learn whether a member is left.
+   */
+  async #stayOutside(): Promise<void> {
+    const { locks, interval } = this.campaigns;
+    const { signal } = this.#ended;
+    for (;;) {
+      await locks.sleep(interval, signal);
+      if (signal.aborted) return;
+      const { holders, error } = await this.#poll(signal);
+      const refused = error !== undefined && !canPass(error, false);
+      if (this.#stuck.size === 0 || holders === 0 || refused) return;
+      await this.#reportStuckKeys();
+    }
+  }
+
+  /** Reports each key once for as long as it is stuck. */
+  async #reportStuckKeys(): Promise<void> {
+    for (const [key, reported] of this.#stuck) {
+      if (reported) continue;
+      this.#stuck.set(key, true);
+      const error = new LockError(
+        `the work on ${quote(key)} has lost its lock but still runs, ` +
+          "so the replica steps aside until it ends",
+      );
+      await this.#handle("has a stuck key", { error, kind: "passing" }, key);
+    }
+  }
+
+  /** Asks for the replica's rank, and adjusts the takers. Without a rank, the share stays. */
+  async #poll(signal: AbortSignal): Promise<Poll> {
+    const { locks } = this.campaigns;
+    let poll: Poll;
     try {
-      const { rank, holders } = await this.campaigns.locks.rank(this.membership, token, signal);
+      const { rank, holders } = await locks.rank(this.membership, this.#memberToken, signal);
       if (rank === undefined) throw new ServersTooOld();
       this.#share ??= 0;
       if (rank > 0) this.#share = Math.floor((this.keys.length + holders - rank) / holders);
       this.#lastPollError = undefined;
+      poll = { rank, holders };
     } catch (error) {
-      if (member.held) await this.#pollFailed(error);
+      poll = { error };
+      if (signal.aborted || error instanceof ClientClosedError) return poll;
+      await this.#pollFailed(error);
     }
+    if (!signal.aborted) this.#keepTakers(this.#share ?? 0);
+    return poll;
   }
 
   /** Ends a replica that can never get a rank. Otherwise it reports each new kind of failure. */
@@ -172,7 +226,10 @@ export class Replica {
     const stop = taker.stop.signal;
     taker.lock = lock;
     // The work of a lost lock may still run. A second call beside it would be a second worker.
-    if (this.#working.has(key)) return;
+    if (this.#working.has(key)) {
+      if (!this.#stuck.has(key)) this.#stuck.set(key, false);
+      return;
+    }
 
     this.#working.add(key);
     try {
@@ -183,6 +240,7 @@ export class Replica {
       if (!isCausedBy(error, stop)) throw error;
     } finally {
       this.#working.delete(key);
+      this.#stuck.delete(key);
     }
   }
 }

@@ -58,6 +58,10 @@ export class Spread {
    * If `work` returns or throws, the replica takes a key again within one interval. Errors go to
    * `onError`, or else to the client's logger, or else to the console.
    *
+   * If `work` does not end after a loss, the replica reports that and leaves the group, so that
+   * another replica takes the key. It keeps its other keys meanwhile, and joins again when that work
+   * has ended.
+   *
    * `run` ends after {@link stop}, once all work has ended. It rejects with `ClientClosedError`, with
    * `LockRefusedError` for a key, the lease or the credentials, and with `LockError` if the servers
    * are too old. If nothing awaits the result, use {@link start}.

@@ -147,6 +147,7 @@ export class Core implements Hooks {
     for (const lock of left) lock.detach();
     this.session.state = "closed";
     this.session.router.close();
+    this.session.endPauses();
     this.#stopRuntime();
   }
 }

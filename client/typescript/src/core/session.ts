@@ -28,6 +28,7 @@ export class Session extends Context {
   /** Counts the calls, cleanups and blocks that close waits for. */
   #tasks = 0;
   #onIdle: (() => void) | undefined;
+  readonly #pauses = new Set<Sleeper>();
 
   constructor(settings: Settings, runtime: Runtime, pool: Pool) {
     super(settings, runtime);
@@ -103,6 +104,22 @@ export class Session extends Context {
   track(task: Promise<void>): Promise<void> {
     this.beginTask();
     return task.finally(() => this.endTask());
+  }
+
+  /** Waits, and keeps the process running meanwhile. An abort or endPauses cuts that short. */
+  async pause(time: number, signal: AbortSignal): Promise<void> {
+    if (this.state === "closed") return;
+    const sleeper = new Sleeper(this.clock, signal);
+    this.#pauses.add(sleeper);
+    this.ref();
+    await sleeper.sleep(this.clock.now() + time);
+    this.unref();
+    this.#pauses.delete(sleeper);
+  }
+
+  /** Ends all pauses, because the clock of a closed client wakes no one. */
+  endPauses(): void {
+    for (const sleeper of this.#pauses) sleeper.wake();
   }
 
   waitBriefly(cleanup: Promise<void>): Promise<void> {

@@ -21,6 +21,12 @@ final class Candidate {
     AFTER_THE_LOCK
   }
 
+  /** What a candidate does after its task has returned and it has resigned. */
+  interface Interlude {
+    /** Returns true for another campaign, and false to end the candidate. */
+    boolean run() throws InterruptedException;
+  }
+
   private final Thread thread = Thread.currentThread();
   private final CompletableFuture<Void> ended = new CompletableFuture<>();
   private final Election.Settings settings;
@@ -36,8 +42,13 @@ final class Candidate {
   }
 
   <E extends Exception> void campaign(LeaderTask<E> task) throws E, InterruptedException {
+    campaign(task, () -> false);
+  }
+
+  <E extends Exception> void campaign(LeaderTask<E> task, Interlude interlude)
+      throws E, InterruptedException {
     try {
-      while (!stopped.getAsBoolean() && failed(task) && !stopped.getAsBoolean()) {
+      while (!stopped.getAsBoolean() && failed(task, interlude) && !stopped.getAsBoolean()) {
         TimeUnit.NANOSECONDS.sleep(settings.interval().toNanos());
       }
     } catch (InterruptedException e) {
@@ -70,11 +81,16 @@ final class Candidate {
     ended.complete(null);
   }
 
-  /** Campaigns once, and reports whether that ended with an error that can pass. */
-  private <E extends Exception> boolean failed(LeaderTask<E> task) throws E, InterruptedException {
+  /**
+   * Campaigns until the interlude or an error ends that, and reports whether the error can pass.
+   */
+  private <E extends Exception> boolean failed(LeaderTask<E> task, Interlude interlude)
+      throws E, InterruptedException {
     taskFailure = TaskFailure.NONE;
     try {
-      settings.locks().<Void, E>withLock(settings.key(), settings.options(), l -> serve(l, task));
+      do {
+        settings.locks().<Void, E>withLock(settings.key(), settings.options(), l -> serve(l, task));
+      } while (!stopped.getAsBoolean() && interlude.run());
       return false;
     } catch (Exception | Error e) {
       if (outlasts(e)) {

@@ -9,7 +9,7 @@ import io.github.caddylock.internal.core.Rank;
 import io.github.caddylock.internal.core.ServersTooOldException;
 import java.util.Comparator;
 import java.util.List;
-import java.util.Set;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -23,14 +23,22 @@ import java.util.function.BooleanSupplier;
  * <p>Its membership is a candidate for a key that all replicas hold at once. Its rank among those
  * holders gives its share, and it keeps that many {@link Taker}s. Only the takers' locks exclude
  * other replicas. So a wrong share is safe, and a lost membership stops no taker.
+ *
+ * <p>A key is stuck if a taker has given it back because an earlier task on it still runs. The
+ * shares add up to the number of keys, so no other replica has room for it. The replica therefore
+ * steps aside: it leaves the group, which enlarges the other shares, and keeps its own share
+ * outside.
  */
 final class Replica {
+  /** The answer to a poll, or -1 members without one. */
+  private record Poll(int rank, int members, boolean refusedForGood) {}
+
   final Election.Settings settings;
   final List<String> keys;
   final LeaderTask<?> task;
 
-  /** The keys on which a task runs, even if their locks are lost. */
-  final Set<String> busy = ConcurrentHashMap.newKeySet();
+  /** The takers whose tasks run, by key, even if their locks are lost. */
+  final Map<String, Taker> busy = new ConcurrentHashMap<>();
 
   private final Thread thread = Thread.currentThread();
   private final CompletableFuture<Void> ended = new CompletableFuture<>();
@@ -46,6 +54,9 @@ final class Replica {
 
   /** How the last poll failed, or null. Only the first of several equal failures is reported. */
   private String lastFailure;
+
+  /** The latest membership. A replica that has stepped aside still polls with its token. */
+  private Lock member;
 
   private int share;
 
@@ -65,7 +76,7 @@ final class Replica {
 
   void run() throws InterruptedException {
     try {
-      membership.campaign(this::serve);
+      membership.campaign(this::serve, this::stayOutside);
       throwFailure();
     } finally {
       stop();
@@ -111,10 +122,15 @@ final class Replica {
   }
 
   private void serve(Term term) throws InterruptedException {
+    member = term.lock();
     try {
       while (term.isHeld()) {
-        poll(term.lock());
+        Poll poll = poll();
         matchShare();
+        if (poll.rank > 0 && poll.members > 1 && hasStuckKey()) {
+          reportStuckKeys();
+          return;
+        }
         TimeUnit.NANOSECONDS.sleep(settings.interval().toNanos());
       }
     } catch (InterruptedException interrupt) {
@@ -128,8 +144,41 @@ final class Replica {
     }
   }
 
+  /**
+   * Keeps the share of a replica that has stepped aside. It returns true when the replica must join
+   * again. Without a member, nobody would take the keys beyond that share. After a lasting refusal,
+   * the replica could not learn whether a member is left.
+   */
+  private boolean stayOutside() throws InterruptedException {
+    while (!isStopped()) {
+      TimeUnit.NANOSECONDS.sleep(settings.interval().toNanos());
+      Poll poll = poll();
+      matchShare();
+      if (!hasStuckKey() || poll.members == 0 || poll.refusedForGood) {
+        break;
+      }
+      reportStuckKeys();
+    }
+    return !isStopped();
+  }
+
+  private boolean hasStuckKey() {
+    return busy.values().stream().anyMatch(taker -> taker.stuck);
+  }
+
+  /** Reports each key once for as long as it is stuck. */
+  private void reportStuckKeys() {
+    busy.forEach(
+        (key, taker) -> {
+          if (taker.stuck && !taker.reportedStuck) {
+            taker.reportedStuck = true;
+            report(new StuckKeyException(key));
+          }
+        });
+  }
+
   /** Updates the share. It stays as it was without an answer, or with the rank 0. */
-  private void poll(Lock member) throws InterruptedException {
+  private Poll poll() throws InterruptedException {
     try {
       Rank rank = Ranks.of(member);
       answered = true;
@@ -137,8 +186,10 @@ final class Replica {
       if (rank.place() != 0) {
         share = (keys.size() + rank.holders() - rank.place()) / rank.holders();
       }
+      return new Poll(rank.place(), rank.holders(), false);
     } catch (LockClientClosedException | UnsupportedOperationException lasting) {
       fail(lasting);
+      return new Poll(0, -1, true);
     } catch (LockException e) {
       String kind =
           e instanceof LockRefusedException refused ? refused.code() : e.getClass().getName();
@@ -149,6 +200,7 @@ final class Replica {
         lastFailure = kind;
         report(withAdvice(e));
       }
+      return new Poll(0, -1, Candidate.isLasting(e));
     }
   }
 

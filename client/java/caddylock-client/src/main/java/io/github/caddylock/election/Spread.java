@@ -86,6 +86,10 @@ public final class Spread {
    * Builder#onError reported}, and the next poll takes a key again. The replica ends after {@link
    * #stop} or with one of the exceptions below, and always waits for its tasks.
    *
+   * <p>If a task does not return after a loss, the replica reports that and leaves the group, so
+   * that another replica takes the key. It keeps its other keys meanwhile, and joins again when
+   * that task has returned.
+   *
    * @throws LockClientClosedException if the client is closed
    * @throws LockRefusedException if the server refuses a key, the lease or the credentials
    * @throws io.github.caddylock.LockException if the servers are too old for a spread

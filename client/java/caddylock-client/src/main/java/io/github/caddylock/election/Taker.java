@@ -28,6 +28,12 @@ final class Taker {
    */
   private volatile boolean stopped;
 
+  /** Whether a later taker has had to give the key back, because this one's task still runs. */
+  volatile boolean stuck;
+
+  /** Only the replica's thread uses it. */
+  boolean reportedStuck;
+
   private ExecutionException taskFailure;
 
   Taker(Replica replica) {
@@ -106,8 +112,13 @@ final class Taker {
 
   private Void serve(Lock granted) throws Exception {
     lock = granted;
+    if (isStopped()) {
+      return null;
+    }
     // A task that has lost this key may still run. The server then sees the key as free.
-    if (isStopped() || !replica.busy.add(granted.key())) {
+    Taker earlier = replica.busy.putIfAbsent(granted.key(), this);
+    if (earlier != null) {
+      earlier.stuck = true;
       return null;
     }
 

@@ -27,6 +27,7 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Test;
@@ -124,6 +125,44 @@ class SpreadTest extends SpreadFixture {
     server.forceRelease(key);
     server.advance(RENEWAL);
     assertThatThrownBy(told::checkLock).isInstanceOf(LockLostException.class);
+  }
+
+  @Test
+  void aStopEndsAReplicaThatHasSteppedAside() throws Exception {
+    Spread spread = spread(locks, 1);
+    var outcome = spread.start(this::workWithSlowCleanup);
+    stepAside();
+    new Thread(spread::stop).start();
+    cleaned.countDown();
+    outcome.get();
+    assertThat(holders(groupOf(1))).isOne();
+    assertThat(errors).hasOnlyElementsOfType(LockLostException.class);
+  }
+
+  @Test
+  void anInterruptFromElsewhereEndsAReplicaThatHasSteppedAside() throws Exception {
+    FutureTask<Void> run =
+        new FutureTask<>(
+            () -> {
+              spread(locks, 1).run(this::workWithSlowCleanup);
+              return null;
+            });
+    Thread caller = new Thread(run);
+    caller.start();
+    stepAside();
+    caller.interrupt();
+    cleaned.countDown();
+    assertThatThrownBy(run::get).hasCauseInstanceOf(InterruptedException.class);
+  }
+
+  /** Makes the only key of a replica stuck, and waits until it has left its group to the rival. */
+  private void stepAside() throws InterruptedException {
+    terms.take();
+    rival.acquire(groupOf(1), SHARED);
+    server.forceRelease("k0");
+    server.advance(RENEWAL);
+    assertThat(errors.take()).hasMessageContaining("\"k0\" has lost its lock");
+    awaitHolders(groupOf(1), 1);
   }
 
   @Test
