@@ -100,8 +100,10 @@ func BenchmarkHandovers(b *testing.B) {
 	}
 }
 
-func benchmarkHandovers(b *testing.B, keys, waiters int, pause time.Duration) {
-	var clock atomic.Int64
+// startOnSteppedClock starts a node whose clock advances by a microsecond for each reading, and by what the
+// caller adds.
+func startOnSteppedClock(b *testing.B, waiters int) (*atomic.Int64, *replication.Node) {
+	clock := new(atomic.Int64)
 	world, origin := hosttest.RealWorld(), time.Now()
 	world.Runtime.Clock = func() (time.Duration, time.Time) {
 		now := time.Duration(clock.Add(int64(time.Microsecond)))
@@ -112,6 +114,11 @@ func benchmarkHandovers(b *testing.B, keys, waiters int, pause time.Duration) {
 		s.Options.MaxWaitersPerKey = waiters + 1
 		s.Options.FailureTimeout = time.Hour
 	})
+	return clock, n
+}
+
+func benchmarkHandovers(b *testing.B, keys, waiters int, pause time.Duration) {
+	clock, n := startOnSteppedClock(b, waiters)
 	sock := new(nodetest.ScriptedConn)
 	c, err := n.Open(sock)
 	if err != nil {
@@ -170,6 +177,51 @@ func releasesOf(grants []byte) []byte {
 		line[0] = 'R'
 	}
 	return bytes.Clone(grants)
+}
+
+// BenchmarkRefusals measures the server's work per try that finds a key held for a moment, without system
+// calls. Each round begins with a new holder. Where a second passes between rounds, the history records
+// every note. In a flood it only counts them.
+func BenchmarkRefusals(b *testing.B) {
+	b.Run("without-note", func(b *testing.B) { benchmarkRefusals(b, false, time.Second) })
+	b.Run("recorded-note", func(b *testing.B) { benchmarkRefusals(b, true, time.Second) })
+	b.Run("flood-of-notes", func(b *testing.B) { benchmarkRefusals(b, true, 0) })
+}
+
+func benchmarkRefusals(b *testing.B, noted bool, pause time.Duration) {
+	const triesPerRound = 16 // The history takes no more of a busy program in a second.
+	clock, n := startOnSteppedClock(b, 1)
+	sock := new(nodetest.ScriptedConn)
+	c, err := n.Open(sock)
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(c.Close)
+
+	var spent time.Duration
+	var tries []byte
+	customer := 0
+	for b.Loop() {
+		tries = tries[:0]
+		for range triesPerRound {
+			tries = append(tries, 'A')
+			if customer++; noted {
+				tries = fmt.Appendf(tries, "+note=customer-%d", customer)
+			}
+			tries = append(tries, " 30 try bench/key\n"...)
+		}
+		handleBatch(b, c, sock, []byte("A 30 0 bench/key\n"))
+		release := releasesOf(sock.Output)
+
+		began := time.Now()
+		handleBatch(b, c, sock, tries)
+		spent += time.Since(began)
+
+		handleBatch(b, c, sock, release)
+		clock.Add(int64(pause))
+		n.Parts().History.Housekeep()
+	}
+	b.ReportMetric(float64(spent.Nanoseconds())/float64(b.N*triesPerRound), "ns/refusal")
 }
 
 // BenchmarkAudit measures the cost of the audit trail per acquire and release.

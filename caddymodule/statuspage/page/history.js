@@ -93,7 +93,7 @@ function emptyText({ long_wait: longWait }) {
 	}
 	return events() || until.value
 		? `No such records${scope}.`
-		: `No records yet${scope}. This list shows waits of ${duration(longWait)} or more, scheduled and skipped runs, deadlocks, expiries and force-releases.`;
+		: `No records yet${scope}. This list shows waits of ${duration(longWait)} or more, holds and refusals with a note, scheduled and skipped runs, deadlocks, expiries and force-releases.`;
 }
 
 const refreshNow = poll(refresh, interval, section);

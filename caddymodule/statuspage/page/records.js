@@ -201,7 +201,7 @@ const endings = { held: " at that point", kept: ", kept after its run", expired:
  * blockers names the hold that overlapped an acquire longest, and counts the others.
  * @param {api.Record} record
  */
-function blockers({ from, holders = [], holder_count: total = holders.length }) {
+function blockers({ from, pool_holders: ofPool = [], holders = ofPool, holder_count: total = 0 }) {
 	if (!holders.length) {
 		return [];
 	}

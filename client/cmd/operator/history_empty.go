@@ -47,7 +47,7 @@ func (h *history) explainEmpty(ctx context.Context, key string, past *adminapi.H
 		h.remark("these keys begin so: " + strings.Join(keys, ", "))
 	}
 	h.remark("the history has waits of " + formatDuration(past.LongWait) + " or more, expiries, forced releases, " +
-		"and holds with --note or --at-least")
+		"holds with --note or --at-least, and refusals with --note")
 	h.remark(`to record every run of a key, give its job --monitor, or add "monitor KEY" to the server's configuration`)
 }
 

@@ -219,7 +219,7 @@ func (t *story) tellHolders(r *adminapi.Record) {
 	}
 
 	delay := func(h adminapi.PastHold) time.Duration { return min(h.Until.Sub(h.From), h.Until.Sub(r.From)) }
-	holds := slices.Clone(r.Holders)
+	holds := slices.Concat(r.Holders, r.PoolHolders)
 	sort.SliceStable(holds, func(i, j int) bool { return delay(holds[i]) > delay(holds[j]) })
 	for _, h := range holds {
 		t.item("", fmt.Sprintf("held by %s for %s, %s", nameOf(&h.Holder), formatDuration(h.Until.Sub(h.From)), holdNote(&h)))

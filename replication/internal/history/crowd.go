@@ -27,7 +27,8 @@ const (
 //
 // That is not enough for a library that notes every lock. The first records of each of its processes
 // would count as rare, in every hour, and a fleet has more of those than its team has deploys. So such
-// holds are counted by program instead of by client, and an hour lowers that count by only one level.
+// holds are counted by program instead of by client, and an hour lowers that count by only one level. The
+// same goes for the refusals that are recorded only for their notes.
 type crowd struct {
 	until         lockcore.Instant
 	keys, clients [crowdSlots]uint16

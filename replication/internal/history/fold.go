@@ -3,6 +3,7 @@ package history
 import (
 	"cmp"
 	"math/bits"
+	"slices"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -26,7 +27,21 @@ func (r *Record) isRoutine() bool {
 	if r.interrupted || r.Outcome.Failed() {
 		return false
 	}
-	return r.Kind == Run || r.Kind == AlreadyRan || r.Kind == Granted || r.Kind == Released
+	return r.Kind == Run || r.Kind == AlreadyRan || r.Kind == Granted || r.Kind == Released || r.isShortRefusal()
+}
+
+// isShortRefusal reports whether a record has a note, and is a short wait that timed out or a try that only
+// short holds refused. A limit is there to refuse those. The bound is fixed and follows from the record alone,
+// so every node gives a copy the same verdict.
+func (r *Record) isShortRefusal() bool {
+	isLong := func(h Hold) bool { return h.For >= time.Second }
+	switch {
+	case r.Who.Note == "":
+		return false
+	case r.Kind == Skipped:
+		return !slices.ContainsFunc(r.Holders, isLong) && !slices.ContainsFunc(r.PoolHolders, isLong)
+	}
+	return r.Kind == TimedOut && r.For < time.Second
 }
 
 // standsAlone reports whether a record neither is a repeat nor has any.
@@ -43,6 +58,8 @@ type likeness struct {
 	length  int
 	noted   bool
 	cause   string
+	// routine keeps a short refusal from standing for a long one.
+	routine bool
 	// busy keeps the notes of busy programs from standing for other notes.
 	busy bool
 }
@@ -61,7 +78,7 @@ type foldedNote struct {
 }
 
 func sortOf(r *Record) likeness {
-	sort := likeness{kind: r.Kind, outcome: r.Outcome, limit: r.Limit, noted: r.Who.Note != "", cause: r.Cause}
+	sort := likeness{kind: r.Kind, outcome: r.Outcome, limit: r.Limit, noted: r.Who.Note != "", cause: r.Cause, routine: r.isRoutine()}
 	if r.Kind <= Cancelled || r.Kind == Released { // A wait of an hour must not hide among waits of seconds.
 		sort.length = roughly(r.For)
 	}

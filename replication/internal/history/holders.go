@@ -86,13 +86,24 @@ func (a *account) listHoldsOfPool(own *queue, held spans.Set) {
 		greatest.size = maxRoutinePoolHolders
 	}
 
+	// A try has no time to divide. It names the oldest holds that left no room at its moment.
+	isTry := a.record.Kind.isSkip()
+	if isTry {
+		held = spans.Of(lasting(time.Nanosecond, a.waited.Until))
+	}
+
 	for _, m := range own.members {
 		full := held.Within(m.noRoom(a.wants.Limit)...)
 		for i := range m.known {
 			h := &m.known[i]
-			if delay := full.Within(h.span()).Length(); delay > 0 && !a.cameAfter(h) {
-				greatest.add(rankedHold{h, m.key, delay})
+			delay := full.Within(h.span()).Length()
+			if delay == 0 || a.cameAfter(h) {
+				continue
 			}
+			if isTry {
+				delay = a.waited.Until - h.span().From
+			}
+			greatest.add(rankedHold{h, m.key, delay})
 		}
 	}
 	a.record.PoolHolders = a.holdsIn(greatest)

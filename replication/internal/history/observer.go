@@ -48,8 +48,10 @@ func (o *observer) examine(effects []lockcore.Effect, cause *shards.Cause) {
 		case lockcore.Kept:
 			o.renewed(e, 0)
 		case lockcore.Granted, lockcore.TimedOut, lockcore.Withdrawn, lockcore.Abandoned:
-			if kind, ok := o.kindOfAcquire(e, long); (ok || isRemoval(e, cause)) && endsWait(e, cause) {
-				o.acquireEnded(kind, effects, i, cause)
+			kind, isLong := o.kindOfAcquire(e, long)
+			onlyNoted := !isLong && e.Kind == lockcore.TimedOut && e.Owner.Note != ""
+			if (isLong || onlyNoted || isRemoval(e, cause)) && endsWait(e, cause) {
+				o.acquireEnded(kind, onlyNoted, effects, i, cause)
 			}
 		}
 	}
@@ -74,7 +76,8 @@ func (o *observer) absorbHandover(release, grant *lockcore.Effect) bool {
 	return true
 }
 
-// kindOfAcquire reports whether the end of an acquire deserves a record, and of which kind.
+// kindOfAcquire returns the kind of record for the end of an acquire. It also reports whether the wait was
+// long, or else the hold that refused a try.
 func (o *observer) kindOfAcquire(e *lockcore.Effect, long time.Duration) (Kind, bool) {
 	switch {
 	case e.Kind == lockcore.Granted:
@@ -156,7 +159,10 @@ func (o *observer) recordHold(kind Kind, e *lockcore.Effect, complete func(*Reco
 	}
 }
 
-func (o *observer) acquireEnded(kind Kind, effects []lockcore.Effect, i int, cause *shards.Cause) {
+// acquireEnded records the end of an acquire. onlyNoted marks a refusal that would have no record without its
+// note. A busy gateway has thousands, so they have limits of their own, count by program, and are not logged.
+// Otherwise they would take the place of the long refusals of their key.
+func (o *observer) acquireEnded(kind Kind, onlyNoted bool, effects []lockcore.Effect, i int, cause *shards.Cause) {
 	e, now := &effects[i], o.shard.Time()
 	dropped := o.history.outageDropped(e)
 	if dropped {
@@ -165,14 +171,15 @@ func (o *observer) acquireEnded(kind Kind, effects []lockcore.Effect, i int, cau
 
 	w := o.watches.find(e.Key)
 	if w != nil && !isRemoval(e, cause) {
-		if b := &w.bursts[kind]; !b.takesNote(kind, e.Owner.Note) && b.absorb(now, e.Age) {
+		if b := w.burstFor(kind, onlyNoted); !b.takesNote(kind, e.Owner.Note) && b.absorb(now, e.Age) {
 			return
 		}
 	}
-	r, level := o.newRecord(kind, e, false)
+	r, level := o.newRecord(kind, e, onlyNoted)
 	if r == nil {
 		return
 	}
+	r.unlogged = onlyNoted
 	if dropped {
 		r.Cause = adminapi.PartOutage
 	}
@@ -180,7 +187,7 @@ func (o *observer) acquireEnded(kind Kind, effects []lockcore.Effect, i int, cau
 		w = o.watches.add(e.Key)
 	}
 	if w != nil {
-		w.bursts[kind].add(now, r)
+		w.burstFor(kind, onlyNoted).add(now, r)
 	}
 
 	h, a := o.history, o.openAccount(r, level, e, cause)

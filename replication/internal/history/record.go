@@ -23,11 +23,12 @@ type Kind uint8
 // The file has their numbers, so a new kind goes last.
 const (
 	// Granted, TimedOut and Cancelled are the ends of a long wait. A wait is also cancelled if its
-	// client disconnects for good.
+	// client disconnects for good. A wait with a note has a record however soon it times out.
 	Granted Kind = iota
 	TimedOut
 	Cancelled
-	// Skipped means that an acquire did not wait, and found a key that had been held for long.
+	// Skipped means that an acquire did not wait, and found a key that had been held for long. With a
+	// note, any hold will do.
 	Skipped
 	// AlreadyRan is Skipped for a key that is only kept for the at-least time of a finished run.
 	AlreadyRan
@@ -124,6 +125,8 @@ type Record struct {
 	Unconfirmed bool
 	// interrupted reports whether a person released the lock of another caller.
 	interrupted bool
+	// unlogged reports whether a new record gets no line in the log. It is not stored.
+	unlogged bool
 	// level says how frequent such records are. See [crowd].
 	level uint8
 	// Outcome is how a run ended, if its client has said so. A Released hold has it only after a failure.
@@ -251,7 +254,7 @@ func (r *Record) bytes() int {
 // with waiters, and the search a deadlock.
 func (r *Record) log(log *zap.Logger) {
 	switch {
-	case r.By != "":
+	case r.By != "", r.unlogged:
 	case r.Kind == TimedOut:
 		log.Info("a long wait timed out", r.acquireFields("wait-timed-out", zap.Duration("waited", r.For))...)
 	case r.Kind == Granted, r.Kind == Cancelled:

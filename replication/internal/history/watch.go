@@ -28,10 +28,18 @@ const (
 type watch struct {
 	key string
 	trace
-	bursts [AlreadyRan + 1]burst
+	// bursts has a burst for each kind. notedBursts is for the refusals that are recorded only for their notes.
+	bursts, notedBursts [AlreadyRan + 1]burst
 	// decision is the number of the last decision that changed the key.
 	decision uint64
 	change   change
+}
+
+func (w *watch) burstFor(kind Kind, onlyNoted bool) *burst {
+	if onlyNoted {
+		return &w.notedBursts[kind]
+	}
+	return &w.bursts[kind]
 }
 
 // watches are the watches of one shard.
@@ -96,7 +104,8 @@ func (ws *watches) prune(s *shards.Shard, pooledSince map[string]lockcore.Instan
 		}
 
 		w.trace = trace{}
-		if slices.ContainsFunc(w.bursts[:], func(b burst) bool { return now < b.until }) {
+		goesOn := func(b burst) bool { return now < b.until }
+		if slices.ContainsFunc(w.bursts[:], goesOn) || slices.ContainsFunc(w.notedBursts[:], goesOn) {
 			return false
 		}
 		delete(ws.byKey, w.key)

@@ -157,6 +157,10 @@ func (ps *Pools) await(r *PoolRequest, p *pool) (result PoolResult) {
 	ps.step(r, a.Key, func(t *lockcore.Table, at lockcore.Instant) []lockcore.Effect {
 		effects := t.AwaitPool(at, &a, r.Demand)
 		last := &effects[len(effects)-1]
+		if last.Kind == lockcore.TimedOut { // The table refuses a try as if the pool's name were a key.
+			last.Limit = r.Demand.Loosest()
+			last.Take = uint8(r.Demand.Take) //nolint:gosec // the protocol allows 128
+		}
 		result = PoolResult{Queued: last.Kind == lockcore.Queued, Refusal: last.Refusal}
 		return effects
 	})
