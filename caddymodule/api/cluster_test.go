@@ -240,6 +240,27 @@ func TestStandbyTakesItsJobsFromTheActiveNodeAndSaysSo(t *testing.T) {
 	})
 }
 
+func TestStandbyCallsAJobWellOnlyIfTheActiveNodeAnswers(t *testing.T) {
+	inBothEngines(t, func(t *testing.T, a, b, _ *member) {
+		for _, m := range []*member{a, b} {
+			m.settings.Options.Monitor = &replication.Monitor{"own/job": time.Hour}
+			m.Reconfigure(m.settings)
+		}
+		await := func(route, state string) {
+			poll.Until(t, route+" says "+state, func() bool {
+				jobs := get[adminapi.Status](b, route, http.StatusOK).Monitored
+				return len(jobs) == 1 && jobs[0].State == state
+			})
+		}
+		await("/status?cluster=true", "no run yet")
+
+		a.settings.Answer = nil
+		a.Reconfigure(a.settings)
+		await("/status?cluster=true", "not known")
+		await("/status", "no run yet")
+	})
+}
+
 func TestWaitOverAHandoffNamesTheEarlierHolderEvenAfterItsNodeHasDied(t *testing.T) {
 	inBothEngines(t, func(t *testing.T, a, b, c *member) {
 		wait := func(m *member, connection string) *nodetest.Caller {

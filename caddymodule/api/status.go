@@ -7,6 +7,7 @@ import (
 
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/internal/health"
+	"github.com/caddylock/caddylock/internal/jobstate"
 	"github.com/caddylock/caddylock/internal/version"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
@@ -30,6 +31,8 @@ func serveStatus(v *view, w http.ResponseWriter, r *http.Request) error {
 	own := v.status(&status, &stats)
 	if cluster != nil && *cluster {
 		v.includePeers(r, own)
+	} else if status.Role == role.Active { // A standby was asked for its own copy, and gives that as it is.
+		jobstate.MarkNotKnown(own.Monitored, own)
 	}
 	return writeJSON(w, own)
 }
@@ -44,12 +47,16 @@ func (v *view) includePeers(r *http.Request, own *adminapi.Status) {
 	defer cancel()
 
 	others, _ := askPeers[adminapi.Status](v, r.WithContext(ctx)) // The status already reports an unreachable or older peer.
+	jobsFrom := own
 	for _, peer := range others {
 		if peer.Node == own.Active && peer.Role == string(role.Active) {
 			own.Monitored, own.AnsweredBy = peer.Monitored, peer.Node
 			health.Judge(own, v.denials(), time.Now())
+			jobsFrom = peer
 		}
 	}
+	jobstate.MarkNotKnown(own.Monitored, jobsFrom)
+
 	for _, peer := range others {
 		health.Include(own, peer)
 	}

@@ -34,7 +34,8 @@ type ReachedLimit struct {
 // MonitoredKey is a key whose last grant the node remembers.
 type MonitoredKey struct {
 	Key
-	// State is "no run yet", "outcome unknown", "ran", "on time", "overdue" or "failing".
+	// State is "no run yet", "outcome unknown", "ran", "on time", "overdue" or "failing". It is
+	// "not known" if the job looks well, but the node may have missed a failure.
 	// The outcome is unknown if the last run reported nothing or was force-released. So it is if a
 	// lease from "caddylock acquire" or the HTTP API ran out. An unknown outcome raises no alert.
 	// Severity says how bad that is.

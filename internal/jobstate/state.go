@@ -15,6 +15,9 @@
 //  8. Two nodes can see different ends of one run. A failover may lose its release, and a node that is cut
 //     off hears no renewals. The job's own report then counts, or else the first end. A node takes a
 //     report only from a holder, so a job that has lost its lock cannot undo the expiry.
+//  9. Only the active node can call a job well, because nothing tells how old another node's copy is. In a doubt
+//     it may have lost runs too, so it needs news of the job from after the loss. Otherwise the state is not
+//     known. That raises no alert, because a doubt can last a day and would alert every team.
 package jobstate
 
 import (
@@ -47,4 +50,30 @@ func Name(k *adminapi.MonitoredKey) string {
 		return "ran"
 	}
 	return "on time"
+}
+
+// NotKnown is the state of a job that looks well to a node which may have missed its failure.
+const NotKnown = "not known"
+
+// MarkNotKnown applies rule 9 to jobs that have their states. from is the status of the node that has told of them.
+func MarkNotKnown(jobs []adminapi.MonitoredKey, from *adminapi.Status) {
+	for i := range jobs {
+		job := &jobs[i]
+		mayLackRuns := from.Role != "active" || (from.Doubt != nil && lastNews(job).Before(from.Doubt.Since))
+		if mayLackRuns && job.Severity == "" {
+			job.State = NotKnown
+		}
+	}
+}
+
+// lastNews returns the time of the event that a job's state rests on, or zero. A run that has only started
+// does not confirm an earlier success, because a failure may have come between them.
+func lastNews(k *adminapi.MonitoredKey) time.Time {
+	switch {
+	case k.Result == "ok":
+		return k.LastSuccess
+	case k.LastGrant != nil:
+		return *k.LastGrant
+	}
+	return time.Time{}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // problem selects the banner's row for a code.
@@ -107,6 +108,30 @@ func TestNodeThatWaitsInDoubtSaysThatItGrantsNothing(t *testing.T) {
 			fetch(new URL("keys/k?%s", location.href), { method: "DELETE" }).then(async (answer) => { refusal = await answer.text(); })`, query))
 		p.awaitTrue(`refusal.includes("may have lost locks, and changes none for another")`)
 	}
+}
+
+func TestJobIsNotKnownFromADoubtUntilItsNextSuccess(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 2, Options: "client_timeout 1h\nfailback_delay 1h\nmonitor nightly 1h"})
+	first, second := cluster.Nodes[0], cluster.Nodes[1]
+	runJob := func(node *clustertest.Node, outcome string) {
+		job := nodetest.Dial(t, node.Addr)
+		defer job.HangUp()
+		job.Call("R+outcome=" + outcome + " " + job.Acquire("60", "nightly") + " nightly")
+	}
+	runJob(first, "ok")
+	cluster.AwaitInSync()
+
+	// Only the first node sees the failure, and the second then starts without it.
+	second.Stop()
+	runJob(first, "3")
+	first.Kill()
+	second.Start()
+	cluster.AwaitActive(second)
+	p := open(t, startBrowser(t), cluster.urls[second]+"#jobs", desktop)
+	p.await("#jobs [data-id=nightly] .badge:not(.good)", "not known")
+
+	runJob(second, "ok")
+	p.await("#jobs [data-id=nightly] .good", "on time")
 }
 
 func TestBannerListsJobsBetweenWarningsAndInfos(t *testing.T) {

@@ -35,7 +35,7 @@ export function showJobs(monitored, isOwnCopy) {
 	jobs = [...troubled, ...monitored.filter((job) => !job.severity)];
 	showRows(find("tbody", section), jobs, encodeKey, (job) => [
 		keyLink(job),
-		isOwnCopy && !job.severity ? badge("not known") : stateCell(job),
+		job.state === "not known" ? badge(job.state) : stateCell(job),
 		job.last_grant ? ago(job.last_grant) : ["none since ", timestamp(new Date(job.since))],
 		lastSuccess(job),
 		job.interval ? `within ${duration(job.interval)}` : "no interval set",

@@ -33,7 +33,8 @@ The exit code is 0 whenever the node responds, even if it reports a problem. Wit
 grants them but has a critical problem or a warning. A job's problems do not count.
 
 --check-jobs lists the monitored jobs that you may see instead, and exits with 1 if one
-of them is failing or overdue. Standard error then has a line about each.
+of them is failing or overdue. Standard error then has a line about each. The state
+"not known" means that the node may have missed a failure, and causes no exit code.
 
 With keys, it checks only those jobs, and also exits with 1 if one is not monitored.
 It tries for 10 seconds before it exits with 69, so that a restart raises no alarm.

@@ -9,6 +9,7 @@ import (
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/internal/health"
+	"github.com/caddylock/caddylock/internal/jobstate"
 )
 
 const (
@@ -17,8 +18,6 @@ const (
 	restartPatience = 10 * time.Second
 	// notMonitored is the state of a named job that the server does not list.
 	notMonitored = "not monitored"
-	// notKnown is the state of a job that looks well in the copy of a node that is cut off.
-	notKnown = "not known"
 )
 
 // listJobs prints the jobs that args names, or else all, and returns the verdict of --check-jobs.
@@ -31,7 +30,9 @@ func (s *status) listJobs(ctx context.Context, args []string) error {
 		return err
 	}
 
-	hideOutdatedStates(&state)
+	if state.AnsweredBy == "" { // A node of 0.20 or earlier does not apply the rule itself.
+		jobstate.MarkNotKnown(state.Monitored, &state)
+	}
 	screen := newScreen(s.sys)
 	switch {
 	case s.json:
@@ -42,18 +43,6 @@ func (s *status) listJobs(ctx context.Context, args []string) error {
 		err = screen.print(screen.table(jobRows(state.Monitored)...))
 	}
 	return cmp.Or(err, s.alert(ctx, &state))
-}
-
-// hideOutdatedStates keeps a node that reaches no active one from calling a job on time. Later runs may have failed.
-func hideOutdatedStates(state *adminapi.Status) {
-	if state.Role == "active" || health.Serves(state) {
-		return
-	}
-	for i := range state.Monitored {
-		if job := &state.Monitored[i]; job.Severity == "" {
-			job.State = notKnown
-		}
-	}
 }
 
 // fetchJobs returns the status with the jobs that args names, or else with all.

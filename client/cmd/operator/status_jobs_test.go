@@ -38,6 +38,12 @@ func checkJobsAt(t *testing.T, keys string, responses ...string) (code int, stde
 
 func checkJobsWith(t *testing.T, args []string, respond http.HandlerFunc) (code int, stderr string) {
 	t.Helper()
+	code, _, stderr = runCheckOfJobs(t, args, respond)
+	return code, stderr
+}
+
+func runCheckOfJobs(t *testing.T, args []string, respond http.HandlerFunc) (code int, stdout, stderr string) {
+	t.Helper()
 	node := httptest.NewServer(respond)
 	defer node.Close()
 
@@ -51,12 +57,16 @@ func checkJobsWith(t *testing.T, args []string, respond http.HandlerFunc) (code 
 	if err != nil {
 		sys.PrintStderr(err.Error())
 	}
-	code = cli.ExitCode(err)
-	printed, err := os.ReadFile(sys.Stderr.Name())
+	return cli.ExitCode(err), contentOf(t, sys.Stdout), contentOf(t, sys.Stderr)
+}
+
+func contentOf(t *testing.T, file *os.File) string {
+	t.Helper()
+	content, err := os.ReadFile(file.Name())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return code, string(printed)
+	return string(content)
 }
 
 func newOutputFile(t *testing.T) *os.File {
@@ -177,17 +187,36 @@ func TestCheckOfNamedJobsReportsALastingOutage(t *testing.T) {
 	}
 }
 
-func TestNodeThatIsCutOffCallsNoJobOnTime(t *testing.T) {
+// The nodes here answer as release 0.20 does, which calls every job on time.
+func TestCheckOfJobsSaysNotKnownWithoutAnAlertIfTheNodeMayHaveMissedAFailure(t *testing.T) {
 	t.Parallel()
-	for active, want := range map[string]string{"b:7301": "on time", "": notKnown} {
-		state := adminapi.Status{
-			Source:    adminapi.Source{Node: "a:7301", Role: "standby", Active: active},
-			Peers:     []adminapi.Peer{{Address: "a:7301", This: true, Role: "standby"}, {Address: "b:7301", Role: "active"}},
-			Monitored: []adminapi.MonitoredKey{{State: "on time"}, {State: "failing", Severity: adminapi.Warning}},
+	success := time.Date(2030, 1, 31, 3, 0, 0, 0, time.UTC)
+	peers := []adminapi.Peer{{Address: "a:7301", This: true, Role: "standby", Synced: true}, {Address: "b:7301", Role: "active", Linked: true}}
+	standby := func(active, answeredBy string) adminapi.Status {
+		return adminapi.Status{Source: adminapi.Source{Node: "a:7301", Role: "standby", Active: active, AnsweredBy: answeredBy}, Peers: peers}
+	}
+	inDoubt := func(since time.Time) adminapi.Status {
+		return adminapi.Status{Source: adminapi.Source{Role: "active"}, Doubt: &adminapi.Doubt{Since: since}}
+	}
+
+	for name, c := range map[string]struct {
+		state adminapi.Status
+		want  string
+		code  int
+	}{
+		"a doubt after the last run":       {inDoubt(success.Add(time.Hour)), "not known", cli.ExitOK},
+		"a doubt before the last run":      {inDoubt(success.Add(-time.Hour)), "on time", cli.ExitOK},
+		"the answer of the active node":    {standby("b:7301", "b:7301"), "on time", cli.ExitOK},
+		"an active node that is too slow":  {standby("b:7301", ""), "not known", cli.ExitOK},
+		"a node that knows no active node": {standby("", ""), "not known", cli.ExitUnavailable},
+	} {
+		c.state.Monitored = []adminapi.MonitoredKey{
+			{Key: adminapi.KeyOf("sync"), Interval: adminapi.Seconds(day), LastGrant: &success, LastSuccess: success, Result: "ok"},
 		}
-		hideOutdatedStates(&state)
-		if got := state.Monitored; got[0].State != want || got[1].State != "failing" {
-			t.Errorf("with the active node %q: got %+v, want %q and the failure", active, got, want)
+		health.Judge(&c.state, nil, success)
+		code, stdout, stderr := runCheckOfJobs(t, nil, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(cli.JSONLine(c.state)) })
+		if code != c.code || !strings.Contains(stdout, c.want) || (code == cli.ExitOK && stderr != "") {
+			t.Errorf("%s: got exit code %d, %q and %q; want %d and %q, and no mail from cron", name, code, stdout, stderr, c.code, c.want)
 		}
 	}
 }
