@@ -24,9 +24,9 @@ const historyHelp = `Tells what happened to KEY, to a pool, or to all keys, olde
 
 On a terminal, it prints sentences. Redirected output is a table with these events:
 
-  granted, timed-out, cancelled  a long wait ended
+  granted, timed-out, cancelled  a long wait ended, or one with a note timed out
   dropped                        a waiter lost its place in an outage
-  skipped                        --try found a key that had been held for long
+  skipped                        --try found a key held for long, or had a note
   already-ran                    --try found it kept after a finished run
   run, failed                    a job with --at-least or a monitored key ended,
                                  or one with a note failed
@@ -35,13 +35,15 @@ On a terminal, it prints sentences. Redirected output is a table with these even
   expired, forced                a lease ran out, or an operator ended it
   doubt                          a node noticed that it may have lost locks
 
+With both --since and --until, it prints every record that overlaps that span. With --json, or with --until alone, it selects by a record's end, so adjacent exports share none. A time is local unless it names a zone, as in "03:00 UTC" or "monday 03:00 Europe/Berlin". After a --since that names a time or a day, --until 03:15 is the first 03:15 from then on.
+
 Any node answers for the whole cluster. The last lines say when the history begins, when no node could grant locks, and which times are unknown. If there are over 100 records, repeats are folded into one line, unless you pass --limit or --json.
 
 ` + cli.ExitHelp
 
 const historyExample = `
   caddylock history nightly-sync --since 12h
-  caddylock history 'gpu/{0..3}' --since 03:00 --until 03:15
+  caddylock history 'gpu/{0..3}' --since 'monday 02:50' --until 03:15
   caddylock history --note customer-4711
   caddylock history --contended
   caddylock history --json | jq -r 'select(.event == "run").machine'`
@@ -53,7 +55,7 @@ func newHistory(sys *cli.System, caddy *Caddy) *cobra.Command {
 	h := &history{sys: sys}
 	cmd := sys.Subcommand("history [KEY] [flags]", "Lists past waits, runs, expiries and forced releases", historyHelp, historyExample, h.run)
 	cmd.Flags().Var(&h.since, "since", "go back only this far, such as 12h, 03:00, yesterday, monday or 2025-01-31T22:00:00Z")
-	cmd.Flags().Var(&h.until, "until", "leave out what ended later; it takes the same values as --since, and includes all of a day or a minute")
+	cmd.Flags().Var(&h.until, "until", "stop at this time, or now; it takes the same values as --since, and includes all of a day or a minute")
 	cmd.Flags().StringVar(&h.note, "note", "", "print only the records with this `text` in their note; it is case-sensitive and no pattern")
 	cmd.Flags().IntVar(&h.limit, "limit", 100, "print at most this many records or keys; --json alone prints all")
 	cmd.Flags().BoolVar(&h.contended, "contended", false, "list the keys with the most waiting in the last hour and day, apart from candidates")
@@ -80,9 +82,7 @@ func (h *history) run(ctx context.Context, args []string) error {
 		h.limit = math.MaxInt
 	}
 	now := time.Now()
-	if h.since.ago != 0 {
-		h.until.moveAfter(h.since.time(now))
-	}
+	h.until.follow(&h.since, now)
 	switch invalid := wire.CheckNote(h.note); {
 	case h.limit < 1:
 		return cli.UsageErrorf("--limit is %d; it must be at least 1", h.limit)
@@ -110,6 +110,10 @@ func (h *history) run(ctx context.Context, args []string) error {
 	}
 	if h.until.ago != 0 {
 		query.Set("until", h.until.endString())
+	}
+	// A person wants all that went on during the span. Exports select by the end, so that adjacent ones share no record.
+	if h.since.ago != 0 && h.until.ago != 0 && !h.json {
+		query.Set("overlap", "true")
 	}
 	if h.note != "" {
 		query.Set("note", h.note)

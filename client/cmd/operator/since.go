@@ -3,33 +3,52 @@ package operator
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/cmd/internal/until"
 )
+
+// In this file, a reading is what a zone's clocks and calendars show. It is kept as a time in UTC, where every day
+// has 24 hours.
 
 // pastValue is a flag that takes a duration before now, or a time.
 type pastValue struct {
 	// ago is 0 if the flag is not set.
 	ago time.Duration
-	// at is zero unless the user wrote a time.
-	at time.Time
-	// isDay reports whether the user wrote only a day, and isClock whether only a time of day.
-	isDay, isClock bool
-	// isMinute reports whether the user wrote a time without seconds.
-	isMinute bool
+	// at and last are zero unless the user wrote a time. They are the first and the last moment of its day, minute
+	// or second, because a user expects the record whose time they have copied.
+	at, last time.Time
+	// bare is nil unless the user wrote a time of day without a day.
+	bare *timeOfDay
 }
 
-// timeLayouts are local time unless they have a zone. The tables print [time.DateTime].
-var timeLayouts = []string{time.RFC3339, time.DateTime, "2006-01-02T15:04:05", "2006-01-02 15:04", "2006-01-02T15:04", time.DateOnly}
+// timeOfDay is a minute or a second that a zone has every day.
+type timeOfDay struct {
+	sinceMidnight, length time.Duration
+	zone                  *time.Location
+}
+
+// dateLayouts has the length of time that each layout names. The tables print [time.DateTime].
+var dateLayouts = map[string]time.Duration{
+	time.DateTime: time.Second, "2006-01-02T15:04:05": time.Second,
+	"2006-01-02 15:04": time.Minute, "2006-01-02T15:04": time.Minute,
+	time.DateOnly: day,
+}
+
+var clockLayouts = map[string]time.Duration{time.TimeOnly: time.Second, "15:04": time.Minute, "3pm": time.Minute, "3:04pm": time.Minute}
 
 var (
 	namedDay     = regexp.MustCompile(`^(today|yesterday|(?:mon|tues|wednes|thurs|fri|satur|sun)day|mon|tue|wed|thu|fri|sat|sun)(?: +(?:at )?(.*))?$`)
 	startOfDate  = regexp.MustCompile(`^[0-9]{4}-`)
 	startOfClock = regexp.MustCompile(`(?i)^[0-9]{1,2}(:| ?[ap]m$)`)
+	// unixTime captures the seconds of a Unix time in seconds, milliseconds, microseconds or nanoseconds.
+	unixTime = regexp.MustCompile(`^@?([0-9]{10})(?:\.[0-9]+|(?:[0-9]{3}){0,3})$`)
 )
 
 func (s *pastValue) Type() string { return "duration|time" }
@@ -42,110 +61,162 @@ func (s *pastValue) String() string {
 	return (&cli.DurationValue{Value: &s.ago}).String()
 }
 
-// time returns the time that the flag names. now is the moment that a duration counts back from.
-func (s *pastValue) time(now time.Time) time.Time { return cmp.Or(s.at, now.Add(-s.ago)) }
-
-// end is like time for the end of a span. It includes the whole of a day, a minute or a second, because a user
-// expects the record whose time they have copied.
-func (s *pastValue) end(now time.Time) time.Time {
-	switch {
-	case s.isDay:
-		return s.at.AddDate(0, 0, 1).Add(-1)
-	case s.at.IsZero(), s.at.Nanosecond() != 0:
-		return s.time(now)
-	case s.isMinute:
-		return s.at.Add(time.Minute - 1)
-	}
-	return s.at.Add(time.Second - 1)
-}
-
-// moveAfter moves a time of day to the next day if it is before start. The span then ends in the future.
-func (s *pastValue) moveAfter(start time.Time) {
-	if s.isClock && s.end(start).Before(start) {
-		s.at = s.at.AddDate(0, 0, 1)
-	}
-}
-
 // endString is like String for the end of a span.
 func (s *pastValue) endString() string {
 	if s.at.IsZero() {
 		return s.String()
 	}
-	return s.end(s.at).UTC().Format(time.RFC3339Nano)
+	return s.last.UTC().Format(time.RFC3339Nano)
 }
 
-func (s *pastValue) Set(text string) error {
-	*s = pastValue{isMinute: strings.Count(text, ":") < 2}
-	if day := namedDay.FindStringSubmatch(strings.ToLower(text)); day != nil {
-		at, err := timeOnNamedDay(day[1], cmp.Or(day[2], "00:00"), time.Now())
-		if err != nil {
-			return err
-		}
-		s.isDay = day[2] == ""
-		return s.setTime(at)
+// time returns the time that the flag names. now is the moment that a duration counts back from.
+func (s *pastValue) time(now time.Time) time.Time { return cmp.Or(s.at, now.Add(-s.ago)) }
+
+// end is like time for the end of a span.
+func (s *pastValue) end(now time.Time) time.Time { return cmp.Or(s.last, now.Add(-s.ago)) }
+
+// follow gives a bare time of day its day, as the end of a span that begins at since.
+//
+// After a time or a day, it is the first such time. After a duration it stays the latest one, or "--since 72h
+// --until 09:00" would lose today. It moves only if that is before the start, and then lies in the future.
+func (s *pastValue) follow(since *pastValue, now time.Time) {
+	start := since.time(now)
+	if s.bare == nil || since.ago == 0 || (since.at.IsZero() && !s.last.Before(start)) {
+		return
 	}
-	if startOfClock.MatchString(text) {
-		now := time.Now()
-		at, err := lastClockTime(text, now)
-		s.ago, s.at, s.isClock = max(1, now.Sub(at)), at, true
+
+	for date := dateOf(start.In(s.bare.zone)); ; date = date.Add(day) {
+		for _, at := range instantsOf(date.Add(s.bare.sinceMidnight), s.bare.zone) {
+			if last := at.Add(s.bare.length - 1); !last.Before(start) {
+				s.at, s.last = at, last
+				return
+			}
+		}
+	}
+}
+
+func (s *pastValue) Set(text string) error { return s.parse(text, time.Now()) }
+
+// parse reads a text in the zone of now, unless the text names another.
+func (s *pastValue) parse(text string, now time.Time) error {
+	*s = pastValue{}
+	rest, zone, err := until.CutZone(text, now)
+	if err != nil {
 		return err
 	}
-	if !startOfDate.MatchString(text) {
-		return (&cli.DurationValue{Value: &s.ago, Zero: "leave it out to get everything"}).Set(text)
+	rest, now = strings.TrimSpace(rest), now.In(zone)
+
+	named, unix := namedDay.FindStringSubmatch(strings.ToLower(rest)), unixTime.FindStringSubmatch(rest)
+	switch {
+	case strings.EqualFold(rest, "now"):
+		s.ago = time.Nanosecond // As a duration, it follows the server's clock.
+		return nil
+	case unix != nil:
+		seconds, _ := strconv.ParseInt(unix[1], 10, 64) // The pattern admits only ten digits.
+		return fmt.Errorf("it looks like a Unix time; write %s", time.Unix(seconds, 0).UTC().Format(time.RFC3339))
+	case named != nil:
+		return s.setNamedDay(named[1], named[2], now)
+	case startOfClock.MatchString(rest):
+		return s.setBareTime(rest, now)
+	case startOfDate.MatchString(rest):
+		return s.setDate(rest, now)
 	}
-	for _, layout := range timeLayouts {
-		if at, err := time.ParseInLocation(layout, text, time.Local); err == nil {
-			s.isDay = layout == time.DateOnly
-			return s.setTime(at)
-		}
-	}
-	return errors.New(`expected a time such as 2025-01-31T22:00:00Z, or "2025-01-31 22:00" in local time`)
+	return (&cli.DurationValue{Value: &s.ago, Zero: "leave it out to get everything"}).Set(text)
 }
 
-func (s *pastValue) setTime(at time.Time) error {
-	s.at, s.ago = at, time.Since(at)
-	if s.ago <= 0 {
-		return errors.New("it is in the future; it is now " + localTime(time.Now()))
+// setNamedDay takes "today", "yesterday" or a weekday, with an optional time of day. A weekday means the
+// latest such time before now.
+func (s *pastValue) setNamedDay(name, clock string, now time.Time) (err error) {
+	t := &timeOfDay{length: day}
+	if clock != "" {
+		if t, err = parseTimeOfDay(clock, now.Location()); err != nil {
+			return err
+		}
 	}
+
+	reading := dateOf(now).Add(t.sinceMidnight)
+	if weekday := slices.Index([]string{"sun", "mon", "tue", "wed", "thu", "fri", "sat"}, name[:3]); weekday >= 0 {
+		daysAgo := (int(now.Weekday()) - weekday + 7) % 7
+		reading = notAfter(now, reading.AddDate(0, 0, -daysAgo), 7*day)
+	} else if name == "yesterday" {
+		reading = reading.Add(-day)
+	}
+	return s.setReading(reading, t.length, now)
+}
+
+// setBareTime takes a time of day as the latest such time up to now.
+func (s *pastValue) setBareTime(text string, now time.Time) (err error) {
+	if s.bare, err = parseTimeOfDay(text, now.Location()); err != nil {
+		return err
+	}
+	return s.setReading(notAfter(now, dateOf(now).Add(s.bare.sinceMidnight), day), s.bare.length, now)
+}
+
+func (s *pastValue) setDate(text string, now time.Time) error {
+	reading, length, ok := parseReading(text, dateLayouts)
+	if !ok {
+		return errors.New(`expected a time such as 2025-01-31T22:00:00Z, or "2025-01-31 22:00" in local time`)
+	}
+	return s.setReading(reading, length, now)
+}
+
+// setReading sets the day, minute or second that begins at a reading in the zone of now. If the clocks go back
+// and show it twice, the value covers both times, so that no record is lost to a guess.
+func (s *pastValue) setReading(reading time.Time, length time.Duration, now time.Time) error {
+	starts := instantsOf(reading, now.Location())
+	s.at, s.last = starts[0], starts[len(starts)-1].Add(length-1)
+	if length == day {
+		s.last = instantsOf(reading.Add(day), now.Location())[0].Add(-1)
+	}
+
+	if s.at.After(now) {
+		return errors.New("it is in the future; it is now " + localTime(now))
+	}
+	s.ago = max(1, now.Sub(s.at))
 	return nil
 }
 
-// timeOnNamedDay returns a time of day of "today", "yesterday" or a weekday. For a weekday, it is the
-// latest such time before now.
-func timeOnNamedDay(name, clock string, now time.Time) (time.Time, error) {
-	daysAgo := func(days int) (time.Time, error) {
-		return lastClockTime(clock, time.Date(now.Year(), now.Month(), now.Day()-days, 23, 59, 59, 0, now.Location()))
+func parseTimeOfDay(text string, zone *time.Location) (*timeOfDay, error) {
+	reading, length, ok := parseReading(strings.ToLower(strings.ReplaceAll(text, " ", "")), clockLayouts)
+	if !ok {
+		return nil, errors.New("expected a time of day such as 03:00, 22:15:30 or \"03:00 UTC\"")
 	}
-	switch name {
-	case "today":
-		return daysAgo(0)
-	case "yesterday":
-		return daysAgo(1)
-	}
-
-	weekday := slices.Index([]string{"sun", "mon", "tue", "wed", "thu", "fri", "sat"}, name[:3])
-	days := (int(now.Weekday()) - weekday + 7) % 7
-	at, err := daysAgo(days)
-	if err == nil && !at.Before(now) {
-		return daysAgo(days + 7)
-	}
-	return at, err
+	return &timeOfDay{reading.Sub(dateOf(reading)), length, zone}, nil
 }
 
-// lastClockTime returns the latest moment up to now at which the clock showed a time of day.
-func lastClockTime(text string, now time.Time) (time.Time, error) {
-	for _, layout := range []string{"15:04", time.TimeOnly, "3pm", "3:04pm"} {
-		clock, err := time.Parse(layout, strings.ToLower(strings.ReplaceAll(text, " ", "")))
+// parseReading also returns the length of time that the text names. A fraction of a second names one instant.
+func parseReading(text string, layouts map[string]time.Duration) (reading time.Time, length time.Duration, ok bool) {
+	for layout, length := range layouts {
+		reading, err := time.Parse(layout, text)
 		if err != nil {
 			continue
 		}
-		on := func(day int) time.Time {
-			return time.Date(now.Year(), now.Month(), day, clock.Hour(), clock.Minute(), clock.Second(), 0, now.Location())
+		if reading.Nanosecond() != 0 {
+			length = time.Nanosecond
 		}
-		if today := on(now.Day()); !today.After(now) {
-			return today, nil
-		}
-		return on(now.Day() - 1), nil
+		return reading, length, true
 	}
-	return time.Time{}, errors.New("expected a time of day such as 03:00 or 22:15:30, in local time")
+	return time.Time{}, 0, false
+}
+
+// dateOf returns the reading at which the day of t begins in its zone.
+func dateOf(t time.Time) time.Time {
+	return time.Date(t.Year(), t.Month(), t.Day(), 0, 0, 0, 0, time.UTC)
+}
+
+// notAfter moves a reading back by a period if it is still to come in the zone of now.
+func notAfter(now, reading time.Time, period time.Duration) time.Time {
+	if instantsOf(reading, now.Location())[0].After(now) {
+		return reading.Add(-period)
+	}
+	return reading
+}
+
+// instantsOf is like [until.Instants], but never empty. If the clocks skip the reading, it returns that moment.
+func instantsOf(reading time.Time, zone *time.Location) []time.Time {
+	if found := until.Instants(reading, zone); found != nil {
+		return found
+	}
+	_, change := reading.Add(-day).In(zone).ZoneBounds()
+	return []time.Time{change}
 }

@@ -6,12 +6,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
@@ -56,6 +59,50 @@ func TestProcessHistoryEndsWithTheSecondThatUntilNames(t *testing.T) {
 	o.expectAdmin(0, "history --until yesterday", "nothing is recorded until")
 	o.expectAdmin(cli.ExitUsage, "history --since 1h --until 2h", "which is before --since")
 	o.expectAdmin(cli.ExitUsage, "history --until 1h --contended", "leave out")
+}
+
+func TestProcessHistoryShowsWhatCoversASpanButExportsItOnce(t *testing.T) {
+	o := newOperator(t)
+	caller := nodetest.Dial(t, o.addr)
+	caller.Send("A+note=backup 60 0 db")
+	token := caller.ReceiveGrant("db")
+	since := time.Now()
+	poll.Until(t, "the hold has lasted", func() bool { return time.Since(since) > 10*time.Millisecond })
+	caller.Release(token, "db")
+
+	// A fraction of a second names one instant.
+	instant := func(t time.Time) string { return t.Truncate(time.Microsecond).Add(1).Format(time.RFC3339Nano) }
+	from, middle := instant(since), instant(since.Add(5*time.Millisecond))
+	o.expectAdmin(0, "history --since "+from+" --until "+middle, "released", "backup")
+	o.expectAdmin(0, "history --until "+middle, "nothing is recorded")
+	o.expectAdmin(0, "history --json --since "+from+" --until "+middle, "nothing is recorded")
+	o.expectAdmin(0, "history --json --since "+middle+" --until now", "backup")
+}
+
+func TestProcessHistoryEndsAtTheFirstSuchTimeAfterSince(t *testing.T) {
+	s := newShell(t)
+	admin, asked := adminEndpoint(t, http.StatusOK, `{}`)
+	for _, c := range []struct{ since, until, want string }{
+		{"2020-01-27 02:50", "03:15", "2020-01-27T02:15:59.999999999Z"},
+		{"2020-03-28 22:00", "03:15", "2020-03-29T01:15:59.999999999Z"}, // Summer time begins in that night.
+		{"2020-01-27 02:50 UTC", "12:15 Asia/Tokyo", "2020-01-27T03:15:59.999999999Z"},
+	} {
+		cmd := s.caddylock("history", "--address", admin, "--since", c.since, "--until", c.until)
+		cmd.Env = append(cmd.Env, "TZ=Europe/Berlin")
+		s.wantOf(0, cmd)
+		wantParts(t, <-asked, "until="+url.QueryEscape(c.want))
+	}
+	s.match(cli.ExitUsage, "history --address "+admin+" --since 1799440000", "(?s).*Unix time; write 2027-01-08T20:26:40Z.*")
+}
+
+func TestProcessHistoryFindsACustomerWhomAPoolRefused(t *testing.T) {
+	o := newOperator(t)
+	caller := nodetest.Dial(t, o.addr)
+	caller.Greet(wire.ClientID("gateway", "web1", strings.Repeat("x", 22)), 1)
+	caller.Acquire("60", "gpu/0")
+	caller.Acquire("60", "gpu/1")
+	caller.Expect("L 1 gpu/0\nL 1 gpu/1\nA#1+note=customer-4711 60 try -", "T#1 gpu/{0..1}")
+	o.expectAdmin(0, "history --note 4711", "skipped", "wanted 1 of gpu/{0..1}", "on gpu/0, still held then", "on gpu/1, still held then")
 }
 
 func TestProcessEmptyHistoryNamesItsGapFirstAndAdvisesNoMonitorThatTheJobHas(t *testing.T) {

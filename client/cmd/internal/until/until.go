@@ -23,7 +23,7 @@ func Parse(text string, now time.Time) (time.Time, error) {
 		return time.Time{}, errors.New("it looks like a duration; pass that as --lease, or write a time such as 17:00")
 	}
 
-	rest, zone, err := cutZone(text, now)
+	rest, zone, err := CutZone(text, now)
 	if err != nil {
 		return time.Time{}, err
 	}

@@ -3,6 +3,7 @@ package until
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 	_ "time/tzdata" // Windows and small images have no zone files.
@@ -16,8 +17,8 @@ var (
 	abbreviationPattern = regexp.MustCompile(`^(?:[A-Z]{1,2}[SDE]T|[ECMP]T)$`)
 )
 
-// cutZone removes the time zone from text. Without one, it returns the zone of now.
-func cutZone(text string, now time.Time) (rest string, zone *time.Location, err error) {
+// CutZone removes the time zone from text. Without one, it returns the zone of now.
+func CutZone(text string, now time.Time) (rest string, zone *time.Location, err error) {
 	if m := offsetPattern.FindStringSubmatch(text); m != nil {
 		seconds := number(m[3])*3600 + number(m[4])*60
 		if m[2] == "-" {
@@ -51,24 +52,28 @@ func zoneNamed(word string, now time.Time) (*time.Location, error) {
 	return nil, nil
 }
 
-// instantOf returns when the clocks of a zone show the reading that wall has in UTC. It tries the offsets of
-// the days before and after, because [time.Date] would silently pick one when the clocks change.
-func instantOf(wall time.Time, zone *time.Location) (time.Time, error) {
-	var found time.Time
+// Instants returns when the clocks of a zone show the reading that wall has in UTC, in order. That is twice or
+// never when the clocks change, where [time.Date] would silently pick one time. So it tries the offsets of the
+// days before and after.
+func Instants(wall time.Time, zone *time.Location) (found []time.Time) {
 	for _, days := range []int{-1, 1} {
 		_, offset := wall.AddDate(0, 0, days).In(zone).Zone()
 		at := wall.Add(-time.Duration(offset) * time.Second).In(zone)
-		if _, actual := at.Zone(); actual != offset {
-			continue
+		if _, actual := at.Zone(); actual == offset {
+			found = append(found, at)
 		}
-		if !found.IsZero() && !found.Equal(at) {
-			return time.Time{}, fmt.Errorf("it is ambiguous, because the clocks go back then; write %s or %s", found.Format(time.RFC3339), at.Format(time.RFC3339))
-		}
-		found = at
 	}
+	return slices.CompactFunc(found, time.Time.Equal)
+}
 
-	if found.IsZero() {
-		return found, fmt.Errorf("%s does not exist, because the clocks go forward then", wall.Format("2006-01-02 15:04"))
+// instantOf is like Instants for a reading that must be unique.
+func instantOf(wall time.Time, zone *time.Location) (time.Time, error) {
+	found := Instants(wall, zone)
+	switch len(found) {
+	case 0:
+		return time.Time{}, fmt.Errorf("%s does not exist, because the clocks go forward then", wall.Format("2006-01-02 15:04"))
+	case 1:
+		return found[0], nil
 	}
-	return found, nil
+	return time.Time{}, fmt.Errorf("it is ambiguous, because the clocks go back then; write %s or %s", found[0].Format(time.RFC3339), found[1].Format(time.RFC3339))
 }
