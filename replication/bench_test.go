@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"math"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -100,10 +102,8 @@ func BenchmarkHandovers(b *testing.B) {
 	}
 }
 
-// startOnSteppedClock starts a node whose clock advances by a microsecond for each reading, and by what the
-// caller adds.
-func startOnSteppedClock(b *testing.B, waiters int) (*atomic.Int64, *replication.Node) {
-	clock := new(atomic.Int64)
+func benchmarkHandovers(b *testing.B, keys, waiters int, pause time.Duration) {
+	var clock atomic.Int64
 	world, origin := hosttest.RealWorld(), time.Now()
 	world.Runtime.Clock = func() (time.Duration, time.Time) {
 		now := time.Duration(clock.Add(int64(time.Microsecond)))
@@ -114,11 +114,6 @@ func startOnSteppedClock(b *testing.B, waiters int) (*atomic.Int64, *replication
 		s.Options.MaxWaitersPerKey = waiters + 1
 		s.Options.FailureTimeout = time.Hour
 	})
-	return clock, n
-}
-
-func benchmarkHandovers(b *testing.B, keys, waiters int, pause time.Duration) {
-	clock, n := startOnSteppedClock(b, waiters)
 	sock := new(nodetest.ScriptedConn)
 	c, err := n.Open(sock)
 	if err != nil {
@@ -180,17 +175,17 @@ func releasesOf(grants []byte) []byte {
 }
 
 // BenchmarkRefusals measures the server's work per try that finds a key held for a moment, without system
-// calls. Each round begins with a new holder. Where a second passes between rounds, the history records
-// every note. In a flood it only counts them.
+// calls. It reports the median of its rounds. Where each round has a new key, the history records every note.
+// In a flood on one key, it only counts them.
 func BenchmarkRefusals(b *testing.B) {
-	b.Run("without-note", func(b *testing.B) { benchmarkRefusals(b, false, time.Second) })
-	b.Run("recorded-note", func(b *testing.B) { benchmarkRefusals(b, true, time.Second) })
-	b.Run("flood-of-notes", func(b *testing.B) { benchmarkRefusals(b, true, 0) })
+	b.Run("without-note", func(b *testing.B) { benchmarkRefusals(b, false, math.MaxInt) })
+	b.Run("recorded-note", func(b *testing.B) { benchmarkRefusals(b, true, math.MaxInt) })
+	b.Run("flood-of-notes", func(b *testing.B) { benchmarkRefusals(b, true, 1) })
 }
 
-func benchmarkRefusals(b *testing.B, noted bool, pause time.Duration) {
-	const triesPerRound = 16 // The history takes no more of a busy program in a second.
-	clock, n := startOnSteppedClock(b, 1)
+func benchmarkRefusals(b *testing.B, noted bool, keys int) {
+	const triesPerRound = 16 // A shard records no more of a busy program between two calls of Housekeep.
+	n := testnode.Start(b, func(s *replication.Settings) { s.Options.FailureTimeout = time.Hour })
 	sock := new(nodetest.ScriptedConn)
 	c, err := n.Open(sock)
 	if err != nil {
@@ -198,30 +193,30 @@ func benchmarkRefusals(b *testing.B, noted bool, pause time.Duration) {
 	}
 	b.Cleanup(c.Close)
 
-	var spent time.Duration
+	var rounds []time.Duration
 	var tries []byte
-	customer := 0
 	for b.Loop() {
+		key := fmt.Sprint("bench/key-", len(rounds)%keys)
 		tries = tries[:0]
-		for range triesPerRound {
+		for i := range triesPerRound {
 			tries = append(tries, 'A')
-			if customer++; noted {
-				tries = fmt.Appendf(tries, "+note=customer-%d", customer)
+			if noted {
+				tries = fmt.Appendf(tries, "+note=customer-%d-%d", len(rounds), i)
 			}
-			tries = append(tries, " 30 try bench/key\n"...)
+			tries = fmt.Appendf(tries, " 30 try %s\n", key)
 		}
-		handleBatch(b, c, sock, []byte("A 30 0 bench/key\n"))
+		handleBatch(b, c, sock, []byte("A 30 0 "+key+"\n"))
 		release := releasesOf(sock.Output)
 
 		began := time.Now()
 		handleBatch(b, c, sock, tries)
-		spent += time.Since(began)
+		rounds = append(rounds, time.Since(began))
 
 		handleBatch(b, c, sock, release)
-		clock.Add(int64(pause))
 		n.Parts().History.Housekeep()
 	}
-	b.ReportMetric(float64(spent.Nanoseconds())/float64(b.N*triesPerRound), "ns/refusal")
+	slices.Sort(rounds)
+	b.ReportMetric(float64(rounds[len(rounds)/2])/triesPerRound, "ns/refusal")
 }
 
 // BenchmarkAudit measures the cost of the audit trail per acquire and release.

@@ -3,10 +3,13 @@ package compat
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/test/clustertest"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
@@ -82,6 +85,41 @@ func TestRollingBackKeepsTheHistory(t *testing.T) {
 		getJSON(t, node, "/lock/history", &past)
 		return slices.ContainsFunc(past.Records, func(record adminapi.Record) bool { return record.ExitCode == 3 })
 	})
+}
+
+func TestEarlierReleaseReadsShortRefusalsAsAPeerAndAfterARollback(t *testing.T) {
+	t.Parallel()
+	program := lastRelease.program(t)
+	cluster := clustertest.Start(t, clustertest.Config{Size: 2, Binaries: []string{"", program}, Options: "failback_delay 1h\nlong_wait 1h"})
+	active, standby := cluster.Nodes[0], cluster.Nodes[1]
+	awaitRefusals := func(node *clustertest.Node) {
+		t.Helper()
+		poll.Until(t, "the earlier release shows each refusal with its holder", func() bool {
+			var past adminapi.History
+			answer, err := node.AdminRequest(clustertest.Timeout, http.MethodGet, "/lock/history?local=true&note=customer", "")
+			if err != nil || json.Unmarshal([]byte(answer), &past) != nil {
+				return false // The node may still be starting.
+			}
+			lacksHolder := func(r adminapi.Record) bool { return len(r.Holders)+len(r.PoolHolders) == 0 }
+			return len(past.Records) == 3 && !slices.ContainsFunc(past.Records, lacksHolder)
+		})
+	}
+
+	caller := nodetest.Dial(t, active.Addr)
+	caller.Greet(wire.ClientID("gateway", "web1", strings.Repeat("x", 22)), 1)
+	caller.Acquire("3600", "gpu/0")
+	caller.Acquire("3600", "gpu/1")
+	caller.Expect("A+note=customer 60 try gpu/0", "T gpu/0")
+	caller.Expect("A+note=customer 60 0.01 gpu/0", "T gpu/0")
+	caller.Expect("L 1 gpu/0\nL 1 gpu/1\nA#1+note=customer 60 try -", "T#1 gpu/{0..1}")
+	caller.HangUp()
+	awaitRefusals(standby)
+
+	standby.Stop() // So the records can only come from the node's own file.
+	active.Stop()
+	active.Binary = program
+	active.Start()
+	awaitRefusals(active)
 }
 
 // foldedRuns returns how many runs the rows of a node's folded history stand for.

@@ -111,26 +111,26 @@ func TestNodeThatWaitsInDoubtSaysThatItGrantsNothing(t *testing.T) {
 }
 
 func TestJobIsNotKnownFromADoubtUntilItsNextSuccess(t *testing.T) {
-	cluster := startPagesOf(t, clustertest.Config{Size: 2, Options: "client_timeout 1h\nfailback_delay 1h\nmonitor nightly 1h"})
-	first, second := cluster.Nodes[0], cluster.Nodes[1]
-	runJob := func(node *clustertest.Node, outcome string) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1, Options: "journal off\nmonitor nightly 1h"})
+	node := cluster.Nodes[0]
+	succeed := func() {
 		job := nodetest.Dial(t, node.Addr)
 		defer job.HangUp()
-		job.Call("R+outcome=" + outcome + " " + job.Acquire("60", "nightly") + " nightly")
+		job.Call("R+outcome=ok " + job.Acquire("60", "nightly") + " nightly")
 	}
-	runJob(first, "ok")
-	cluster.AwaitInSync()
+	succeed()
+	node.Stop()
+	node.Start()
+	cluster.AwaitActive(node)
 
-	// Only the first node sees the failure, and the second then starts without it.
-	second.Stop()
-	runJob(first, "3")
-	first.Kill()
-	second.Start()
-	cluster.AwaitActive(second)
-	p := open(t, startBrowser(t), cluster.urls[second]+"#jobs", desktop)
+	// Without a journal, a crash may lose any later run.
+	node.Kill()
+	node.Start()
+	cluster.AwaitActive(node)
+	p := open(t, startBrowser(t), cluster.urls[node]+"#jobs", desktop)
 	p.await("#jobs [data-id=nightly] .badge:not(.good)", "not known")
 
-	runJob(second, "ok")
+	succeed()
 	p.await("#jobs [data-id=nightly] .good", "on time")
 }
 
