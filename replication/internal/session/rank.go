@@ -1,6 +1,7 @@
 package session
 
 import (
+	"slices"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -22,6 +23,8 @@ const (
 // member is a holder of the key on which a client asks for a rank.
 type member struct {
 	token uint64
+	// name is the name and the host in its client's ID, which a restart in place has too.
+	name string
 	// age is the time since the grant.
 	age time.Duration
 	// away reports whether the holder's client has no connection, and absence says for how long.
@@ -70,7 +73,7 @@ func (cs *clientTable) membersIfAnyAway(t *lockcore.Table, at lockcore.Instant, 
 	members := make([]member, 0, holders)
 	t.VisitHolders(at, key, maxMembers, func(token uint64, owner *lockcore.Owner, age time.Duration) bool {
 		absence, away := cs.absence(owner, askerIdentity, now)
-		members = append(members, member{token: token, age: age, away: away, absence: absence})
+		members = append(members, member{token: token, name: wire.ClientName(owner.Client), age: age, away: away, absence: absence})
 		return true
 	})
 	return members
@@ -86,38 +89,40 @@ func standingAmong(members []member, token uint64, connAge time.Duration) standi
 
 	var away int
 	var longestAbsence time.Duration
+	awayNames := map[string]bool{}
 	for _, m := range members {
 		if m.away {
 			away++
 			longestAbsence = max(longestAbsence, m.absence)
+			awayNames[m.name] = true
 		}
 	}
 
 	// A member that joined after another one had gone may be its restart, which would take a share to its
-	// death again. But each crash explains only one newcomer. The others come from a deploy, and must count,
-	// or the last old replica would get nearly all keys. If only newcomers are left, somebody has to work.
-	isNewcomer := func(m member) bool { return m.age < longestAbsence }
-	newcomers := 0
-	for _, m := range members {
-		if !m.away && isNewcomer(m) {
-			newcomers++
+	// death again. The likeliest has the same name and host, and otherwise it is the youngest.
+	var namesakes, strangers []int
+	for i, m := range slices.Backward(members) {
+		isNewcomer := !m.away && m.age < longestAbsence
+		switch {
+		case isNewcomer && awayNames[m.name]:
+			namesakes = append(namesakes, i)
+		case isNewcomer:
+			strangers = append(strangers, i)
 		}
 	}
-	countedNewcomers := max(0, newcomers-away)
-	if newcomers == len(members)-away {
-		countedNewcomers = newcomers
+
+	// Each crash explains only one newcomer. The others come from a deploy, and must count, or the last old
+	// replica would get nearly all keys. If only newcomers are left, somebody has to work.
+	newcomers := slices.Concat(namesakes, strangers)
+	restarts := newcomers[:min(away, len(newcomers))]
+	if len(newcomers) == len(members)-away {
+		restarts = nil
 	}
 
 	var s standing
-	for _, m := range members {
-		if m.away {
+	for i, m := range members {
+		if m.away || slices.Contains(restarts, i) {
 			continue
-		}
-		if isNewcomer(m) {
-			if countedNewcomers == 0 {
-				continue
-			}
-			countedNewcomers--
 		}
 		s.among++
 		if m.token == token {

@@ -15,6 +15,10 @@ func TestRankIsAmongTheMembersThatCount(t *testing.T) {
 	joined := func(age time.Duration) member { return member{age: age} }
 	old := joined(time.Hour)
 	gone := func(age, absence time.Duration) member { return member{age: age, away: true, absence: absence} }
+	sick := func(m member) member {
+		m.name = "relay@web3"
+		return m
+	}
 	for _, c := range []struct {
 		name    string
 		members []member
@@ -41,6 +45,14 @@ func TestRankIsAmongTheMembersThatCount(t *testing.T) {
 		{
 			"a deploy after two crashes", []member{old, gone(time.Hour, 20*s), joined(15 * s), joined(10 * s), joined(5 * s), gone(4*s, s)},
 			time.Hour, []int{1, 0, 2, 0, 0, 0},
+		},
+		{
+			"a join after a restart in place", []member{old, sick(gone(time.Hour, 20*s)), sick(joined(15 * s)), joined(5 * s)},
+			time.Hour, []int{1, 0, 0, 2},
+		},
+		{
+			"a deploy on the host of a crash", []member{old, sick(gone(time.Hour, 20*s)), sick(joined(15 * s)), sick(joined(5 * s))},
+			time.Hour, []int{1, 0, 2, 0},
 		},
 		{"only newcomers are left", []member{gone(time.Hour, 20*s), joined(15 * s), joined(5 * s)}, time.Hour, []int{0, 1, 2}},
 	} {
