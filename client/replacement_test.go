@@ -122,7 +122,7 @@ func TestRepeatedReplacementsAreRateLimited(t *testing.T) {
 			}
 		})
 		c := fx.client([]string{nodeA})
-		// Each request races with the next replacement, so the calls may last until the replacements end.
+		// The notice comes with the hello, so no connection is usable for any time, and the call may last until the end.
 		called := make(chan error, 1)
 		go func() { called <- c.Do(t.Context(), "k", func(context.Context) error { return nil }) }()
 		time.Sleep(10 * time.Second)
@@ -134,4 +134,39 @@ func TestRepeatedReplacementsAreRateLimited(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// Each connection is usable for a millisecond, so every reply arrives on one that has been replaced.
+func TestCallsProgressWhileEveryConnectionIsReplaced(t *testing.T) {
+	t.Parallel()
+	for _, addr := range []string{nodeA, "-"} {
+		t.Run("M "+addr, func(t *testing.T) {
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				fx.onConnect(func(l *fakeLink) { l.down.setDelay(5 * time.Millisecond) })
+				fx.locked(func() {
+					n := fx.nodes[nodeA]
+					n.onHello = func(s *session, r *wire.Request) (string, bool) {
+						notice := fmt.Sprintf("M %s %d", addr, n.generation())
+						time.AfterFunc(time.Millisecond, func() { s.lockAndSend(notice) })
+						return formatReply(n.helloReply(r)), true
+					}
+				})
+				c := fx.client([]string{nodeA})
+
+				// A call has two requests, and each may have to wait a quarter of a second for a connection.
+				const calls = 20
+				ctx := fx.timeout(calls * 500 * time.Millisecond)
+				for i := range calls {
+					if err := c.Do(ctx, "k", client.Check); err != nil {
+						t.Fatalf("call %d: %v", i, err)
+					}
+					fx.checkIdle("after a call")
+				}
+				if n := len(fx.dialsTo(nodeA)); n <= 2 {
+					t.Errorf("got %d dials, want replacements during the calls", n)
+				}
+				fx.locked(func() { fx.nodes[nodeA].onHello = nil })
+			})
+		})
+	}
 }

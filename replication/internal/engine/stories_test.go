@@ -161,6 +161,45 @@ func TestOperatorStoriesEndAlikeInEveryMode(t *testing.T) {
 	}
 }
 
+// This is a known limit. The access rules are not in the log, and Raft must elect the voter with the newer log.
+func TestLaggingVoterElectsANodeThatMissedAChangeOfTheAccessRules(t *testing.T) {
+	t.Parallel()
+	hosttest.BubbleRun(t, "quorum", func(t *testing.T) {
+		all := newMembers(t, "quorum")
+		for _, m := range all {
+			m.start()
+			defer m.kill()
+		}
+		a, b, c := all[0], all[1], all[2]
+		a.await("has two standbys", func() bool { return len(a.Node.Status().Synced) == 2 })
+
+		c.kill() // It never hears of b's term.
+		a.stop()
+		b.logs("became-active")
+		b.Options.Access = hosttest.OfficeRules()
+		b.Reload()
+		c.Options.Access = hosttest.OfficeRules()
+
+		b.kill()
+		c.start()
+		a.start()
+		a.becomesActive()
+		c.neverLogged("became-active")
+
+		// The old rules apply until the operator deploys to a, and the nodes say so.
+		b.start()
+		time.Sleep(engine.SettingsTolerance)
+		for _, m := range []*member{b, c} {
+			m.logs("settings-differ")
+			m.sees(a, func(p replication.Peer) bool { return strings.Contains(p.Differences, "no access rules") })
+		}
+		a.staysActive()
+		a.Options.Access = hosttest.OfficeRules()
+		a.Reload()
+		b.logs("settings-agree")
+	})
+}
+
 var addrs = []string{"a:1", "b:1", "c:1"}
 
 // member is a node whose links are in memory.
