@@ -41,3 +41,17 @@ func TestSignalMainSignalsTheCommandUntilItExitsAndThenItsGroup(t *testing.T) {
 		}
 	}
 }
+
+// gunicorn reloads at HUP, and its workers die of it. A shell must not outlive the INT or QUIT of its step.
+func TestSignalMainKeepsSixSignalsFromTheGroup(t *testing.T) {
+	t.Parallel()
+	j := &job{signalMain: true, ended: make(chan struct{})}
+	for sig, want := range map[syscall.Signal]bool{
+		syscall.SIGHUP: true, syscall.SIGTERM: true, syscall.SIGUSR1: true, syscall.SIGUSR2: true, syscall.SIGALRM: true, syscall.SIGABRT: true,
+		syscall.SIGINT: false, syscall.SIGQUIT: false, syscall.SIGWINCH: false, syscall.SIGTSTP: false, syscall.SIGCONT: false, syscall.SIGKILL: false,
+	} {
+		if got := j.isForCommandAlone(sig); got != want {
+			t.Errorf("the signal %q spares the group: %t, want %t", sig, got, want)
+		}
+	}
+}
