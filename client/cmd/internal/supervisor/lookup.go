@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"strings"
@@ -22,7 +23,7 @@ func LookUp(name string) (path string, err error) {
 	switch {
 	case err == nil:
 		return path, checkEnvInterpreter(name, path)
-	case errors.Is(err, exec.ErrDot):
+	case errors.Is(err, exec.ErrDot): // only on Windows
 		return "", cli.ExitErrorf(cli.ExitNotFound, `%q was found only by a relative path; write .\%s`, name, path)
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
 		return "", cli.ExitErrorf(cli.ExitNotFound, "command %q was not found", name)
@@ -31,14 +32,23 @@ func LookUp(name string) (path string, err error) {
 	}
 }
 
-// Find is like [exec.LookPath], but accepts a relative folder in PATH, such as .venv/bin. It does not on
-// Windows, which searches the current directory even if the user has not asked for that.
+// Find searches PATH like a shell. [exec.LookPath] alone would reject a relative folder such as .venv/bin,
+// and would shorten link/../bin to bin, which is another folder. Windows keeps that search, because it
+// includes the current directory even if the user has not asked for that.
 func Find(name string) (path string, err error) {
-	path, err = exec.LookPath(name)
-	if errors.Is(err, exec.ErrDot) && runtime.GOOS != "windows" {
-		return "./" + path, nil // A script's interpreter would take a path such as -x for an option.
+	if runtime.GOOS == "windows" || strings.Contains(name, "/") {
+		return exec.LookPath(name)
 	}
-	return path, err
+
+	for _, folder := range filepath.SplitList(os.Getenv("PATH")) {
+		if !filepath.IsAbs(folder) {
+			folder = "./" + folder // A script's interpreter would take a path such as -x/job for an option.
+		}
+		if path, err := exec.LookPath(strings.TrimSuffix(folder, "/") + "/" + name); err == nil {
+			return path, nil
+		}
+	}
+	return "", exec.ErrNotFound
 }
 
 // envShebang matches a first line such as "#!/usr/bin/env python3" or "#!/usr/bin/env -S deno run".
@@ -56,7 +66,7 @@ func checkEnvInterpreter(name, path string) error {
 	if runtime.GOOS != "linux" { // Linux passes the rest of the line as one word.
 		interpreter = strings.Fields(interpreter)[0]
 	}
-	if _, err := exec.LookPath(interpreter); errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
+	if _, err := Find(interpreter); errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
 		return startError(name, path, fs.ErrNotExist)
 	}
 	return nil
