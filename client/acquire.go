@@ -15,6 +15,9 @@ const (
 	stableAfter = time.Second
 	// maxOldConns limits how many connections an acquire or a lock remembers to give up.
 	maxOldConns = 256
+	// maxLateGrants is how many grants in a row an acquire may fail to confirm. A takeover or a pause costs
+	// one or two, but a lease that is too short for the round trip costs all.
+	maxLateGrants = 5
 )
 
 // Acquire waits for key and returns the lock. By default it waits until ctx ends and requests
@@ -28,7 +31,7 @@ const (
 //
 // If the key was not granted within the wait, the error is a [*HeldError], which names the holder
 // and matches [ErrHeld] and [ErrTimeout]. Other errors match [ErrUnavailable] if no server was
-// usable (see [WithUnavailableAfter]), [ErrRefused], [ErrClosed] or the context's error.
+// usable (see [WithUnavailableAfter]), [ErrRefused], [ErrLeaseTooShort], [ErrClosed] or the context's error.
 //
 // A failed acquire holds nothing and leaves the queue. If ctx has a deadline, Acquire cancels its
 // request shortly before it, in order to return in time. If no server confirms the cancellation,
@@ -86,12 +89,16 @@ func (c *Client) acquireConfirmed(ctx context.Context, key string, o lockOptions
 	if err := checkKey(wire.OpAcquire, key); err != nil {
 		return nil, err
 	}
+	var late lateGrants
 	for {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
+		if late.count == maxLateGrants {
+			return nil, late.tooShort(o.lease)
+		}
 		began := c.now()
-		if l, err := c.acquireOnce(ctx, key, o, began); err != errUnconfirmed {
+		if l, err := c.acquireOnce(ctx, key, o, began, &late); err != errUnconfirmed {
 			return l, err
 		}
 		o.wait = o.waitAfter(time.Duration(c.now() - began))
@@ -100,8 +107,29 @@ func (c *Client) acquireConfirmed(ctx context.Context, key string, o lockOptions
 
 var errUnconfirmed = errors.New("the grant was not confirmed")
 
+// lateGrants counts the grants of one acquire that no server confirmed in time.
+type lateGrants struct {
+	count int
+	// roundTrip is the shortest time that one of them took. It may include a wait for another holder.
+	roundTrip time.Duration
+}
+
+func (g *lateGrants) add(res *result) {
+	took := time.Duration(res.received - res.notBefore)
+	if g.count == 0 || took < g.roundTrip {
+		g.roundTrip = took
+	}
+	g.count++
+}
+
+func (g *lateGrants) tooShort(lease time.Duration) error {
+	roundTrip := (g.roundTrip + time.Millisecond - 1).Truncate(time.Millisecond)
+	return fmt.Errorf("%w: the lease of %s ran out %d times in a row before a server confirmed it, at a round trip of up to %s; use a longer lease",
+		ErrLeaseTooShort, lease, g.count, roundTrip)
+}
+
 // acquireOnce runs one acquire and the confirmation of its grant as one operation.
-func (c *Client) acquireOnce(ctx context.Context, key string, o lockOptions, began int64) (*Lock, error) {
+func (c *Client) acquireOnce(ctx context.Context, key string, o lockOptions, began int64, late *lateGrants) (*Lock, error) {
 	if err := c.beginCall(); err != nil {
 		return nil, err
 	}
@@ -126,6 +154,7 @@ func (c *Client) acquireOnce(ctx context.Context, key string, o lockOptions, beg
 		_ = l.lose(ErrCopied)
 		return nil, errUnconfirmed
 	case l.deadlineGuessed && !l.confirm(ctx):
+		late.add(&a.call.result)
 		return nil, errUnconfirmed
 	}
 	return l, nil

@@ -45,6 +45,9 @@ var (
 	ErrUnavailable = errors.New("no lock server available")
 	// ErrRefused means that the server refused the request and changed nothing.
 	ErrRefused = errors.New("refused by the lock server")
+	// ErrLeaseTooShort means that an acquire gave up, because five grants in a row ran out before a server
+	// confirmed them. The lease, less its margin, must cover two round trips. The acquire holds nothing.
+	ErrLeaseTooShort = errors.New("lease too short")
 	// ErrClosed means that the client was closed before or during the operation.
 	ErrClosed = errors.New("lock client closed")
 )

@@ -3,7 +3,9 @@ package client_test
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -289,4 +291,66 @@ func TestLateGrantIsNotReturnedWithoutConfirmation(t *testing.T) {
 		checkIs(t, err, client.ErrTimeout)
 		fx.free("k")
 	})
+}
+
+func TestAcquireFailsIfItsLeaseDoesNotCoverTwoRoundTrips(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for name, test := range map[string]struct {
+		lease, margin, heldFor time.Duration
+		fails                  bool
+	}{
+		"below one":             {lease: 200 * ms, fails: true},
+		"below two":             {lease: 590 * ms, fails: true},
+		"above two":             {lease: 610 * ms},
+		"below two by a margin": {lease: 700 * ms, margin: 110 * ms, fails: true},
+		"above two by a margin": {lease: 700 * ms, margin: 90 * ms},
+		"after a wait":          {lease: 200 * ms, heldFor: 3 * time.Second, fails: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+				for _, l := range fx.openLinks(nodeA) {
+					l.down.setDelay(300 * ms)
+				}
+				if test.heldFor > 0 {
+					fx.hold("k", test.heldFor)
+				}
+				err := c.Do(fx.timeout(time.Minute), "k", client.Check, client.WithLease(test.lease), client.WithMargin(test.margin))
+				fx.checkIdle("after the call")
+				if !test.fails {
+					checkEqual(t, "error", err, nil)
+					return
+				}
+				checkIs(t, err, client.ErrLeaseTooShort)
+				checkSays(t, err, "the lease of "+test.lease.String())
+				checkSays(t, err, "a round trip of up to 300ms")
+				// Callers would conclude that the work has run, that they may work without a server, or that no retry helps.
+				for _, other := range []error{client.ErrLost, client.ErrUnavailable, client.ErrRefused} {
+					checkEqual(t, "matches "+other.Error(), errors.Is(err, other), false)
+				}
+			})
+		})
+	}
+}
+
+func TestAcquireStartsOverAfterFourLateGrantsButNotAfterFive(t *testing.T) {
+	t.Parallel()
+	for lateGrants, want := range map[int64]error{1: nil, 4: nil, 5: client.ErrLeaseTooShort} {
+		t.Run(fmt.Sprint(lateGrants), func(t *testing.T) {
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA}, client.WithPing(time.Minute, time.Minute))
+				var grants atomic.Int64
+				fx.intercept("", func(_ *session, r *wire.Request) action {
+					if r.Op == wire.OpAcquire && grants.Add(1) <= lateGrants {
+						return action{delay: 1100 * time.Millisecond}
+					}
+					return action{dropReply: r.Op == wire.OpKeep} // It extends the lease, so only a release frees the key.
+				})
+
+				checkIs(t, c.Do(t.Context(), "k", client.Check, client.WithLease(2*time.Second)), want)
+				checkEqual(t, "grants", grants.Load(), min(lateGrants+1, 5))
+				fx.checkIdle("after the call")
+			})
+		})
+	}
 }

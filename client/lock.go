@@ -104,10 +104,13 @@ func (a *acquisition) newLock(ctx context.Context, res *result, owner *identity,
 // once to get an exact deadline, even without autoRenew. Until then, the client guesses that at
 // least half of the lease remains. An acquire that could not wait needs no guess, because the
 // server decided it on arrival.
+//
+// A grant that took over half of the time until the loss counts as a guess too, because a renewal
+// that is as slow would come too late.
 func (l *Lock) startLease(lease time.Duration, earliest, latest int64, waited bool) {
 	start := earliest
-	if guess := latest - int64(lease/2); waited && guess > earliest {
-		start, l.deadlineGuessed = guess, true
+	if waited && latest-earliest > int64(lease-l.marginOf(lease))/2 {
+		start, l.deadlineGuessed = max(earliest, latest-int64(lease/2)), true
 	}
 	l.applyExpiry(l.expiryOf(start, lease))
 

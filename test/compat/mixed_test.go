@@ -118,4 +118,12 @@ func runCommands(t *testing.T, server, cli string) {
 			t.Errorf("caddy lock %s: got %q (%v), want %q", c.args, out, err, c.want)
 		}
 	}
+
+	// The machine's speed decides how this wait ends, but it must end. Only today's command line promises that.
+	if cli == "" {
+		out, err := p.lock("acquire brief --lease 1ms").CombinedOutput()
+		if err != nil && !strings.Contains(string(out), "the lease of 1ms ran out") {
+			t.Errorf("a wait with a lease of 1 ms: got %q (%v), want a token or an error that names the lease", out, err)
+		}
+	}
 }

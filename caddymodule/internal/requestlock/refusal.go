@@ -68,6 +68,7 @@ var causes = []cause{
 	},
 	// Another process's server may be unreachable, or answer and grant nothing.
 	{"unavailable", isOutage, http.StatusServiceUnavailable, "No lock server is ready to grant locks.", ""},
+	{"unavailable", is(client.ErrLeaseTooShort), http.StatusServiceUnavailable, "The lock server answers too slowly.", ""},
 	{"no_upstream", is(errNoUpstream), http.StatusServiceUnavailable, "No back end is up.", ""},
 	{
 		"max_queue", is(client.CodeQueueFull), http.StatusTooManyRequests, "The queue is full.",

@@ -7,11 +7,14 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/test/effort"
 )
 
@@ -36,6 +39,32 @@ func (r *stallingRelay) serve(conn net.Conn, addr string) {
 		_, _ = fmt.Fprintln(conn, lines.Text())
 		r.stall.Unlock()
 	}
+}
+
+func TestProcessLeaseBelowTheRoundTripEndsTheWait(t *testing.T) {
+	effort.SkipIfQuick(t)
+	s := newShell(t)
+	s.serve()
+	distant := serveEach(t, func(conn net.Conn) {
+		new(stallingRelay).serve(slowWriter{conn}, s.addr)
+	})
+
+	for _, args := range []string{"acquire k --lease 50ms", "run k --and other --lease 50ms -- touch started"} {
+		command := slices.Insert(strings.Fields(args), 1, "--addr", distant)
+		stdout, stderr := s.want(cli.ExitOther, command...)
+		wantParts(t, stderr, "the lease of 50ms ran out", "a round trip of up to")
+		if _, err := os.Stat(s.Path("started")); stdout != "" || err == nil {
+			t.Errorf("%s printed %q, or started its command", args, stdout)
+		}
+	}
+}
+
+// slowWriter takes 100 ms for each write.
+type slowWriter struct{ net.Conn }
+
+func (w slowWriter) Write(b []byte) (int, error) {
+	time.Sleep(100 * time.Millisecond)
+	return w.Conn.Write(b)
 }
 
 func TestProcessJobThatFailsDuringAStallIsFailing(t *testing.T) {

@@ -26,6 +26,7 @@ OUTCOMES = {
     caddylock.NotHeld: "not-held",
     caddylock.Refused: "refused",
     caddylock.Unavailable: "unavailable",
+    caddylock.LeaseTooShort: "lease-too-short",
 }
 TIMES = {"lease", "margin", "wait", "at_least", "at_most", "block", "interval", "monitor"}
 TIMES |= {"ping_interval", "ping_timeout", "dial_timeout", "unavailable_after"}

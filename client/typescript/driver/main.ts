@@ -23,6 +23,7 @@ const OUTCOMES = [
   [errors.LockNotHeldError, "not-held"],
   [errors.LockRefusedError, "refused"],
   [errors.LockUnavailableError, "unavailable"],
+  [errors.LeaseTooShortError, "lease-too-short"],
 ] as const;
 
 const commands = new Commands(print);

@@ -137,6 +137,22 @@ export class LockUnavailableError extends LockError {
   }
 }
 
+/**
+ * Five grants in a row ran out before a server confirmed them. The acquire holds nothing. The lease,
+ * less its margin, must cover two round trips.
+ */
+export class LeaseTooShortError extends LockError {
+  override name = "LeaseTooShortError";
+
+  constructor(
+    /** The key that was not acquired. */
+    readonly key: string,
+    detail: string,
+  ) {
+    super(`${quote(key)} was not acquired: ${detail}`);
+  }
+}
+
 /** The client was closed before or during the call. */
 export class ClientClosedError extends LockError {
   override name = "ClientClosedError";

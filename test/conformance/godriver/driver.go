@@ -102,6 +102,7 @@ var outcomes = []struct {
 	{client.ErrNotHeld, "not-held"},
 	{client.ErrRefused, "refused"},
 	{client.ErrUnavailable, "unavailable"},
+	{client.ErrLeaseTooShort, "lease-too-short"},
 	{errDriver, "error"},
 }
 

@@ -86,6 +86,13 @@ class Unavailable(LockError):
     """No active server was usable. The message lists the failure of each address."""
 
 
+class LeaseTooShort(LockError):
+    """Five grants in a row ran out before a server confirmed them. The acquire holds nothing.
+
+    The lease, less its margin, must cover two round trips.
+    """
+
+
 class ClientClosed(LockError):
     """The client was closed before or during the call."""
 

@@ -1,4 +1,4 @@
-import { LockRefusedError, LockTimeoutError } from "../errors.js";
+import { LeaseTooShortError, LockRefusedError, LockTimeoutError } from "../errors.js";
 import { secondsHint } from "../input/seconds.js";
 import type { Terms } from "../input/terms.js";
 import { quote } from "../text.js";
@@ -15,6 +15,8 @@ import { acquireArgs, CANDIDATE_WAIT, limitSuffix, type Reply, type Request } fr
  * From this lease on, the server drops a dead candidate before its dead leader's lease ends.
  */
 const OFFER_BELOW_LEASE = 30_000;
+/** A takeover or a pause costs one or two grants, but a lease that is too short costs all. */
+const MAX_LATE_GRANTS = 5;
 const OWN_LOCK = "it is held by this client, and locks are not reentrant";
 
 /** Acquires one key, and reports that to the hook. */
@@ -34,7 +36,8 @@ export function acquire(table: LockTable, key: string, terms: Terms): Promise<He
 async function awaitGrant(table: LockTable, key: string, terms: Terms, reporter?: Reporter) {
   const { session } = table;
   const waitUntil = session.clock.now() + terms.wait;
-  for (;;) {
+  let roundTrip = Infinity;
+  for (let attempt = 0; attempt < MAX_LATE_GRANTS; attempt++) {
     const acquisition = new KeyAcquisition(table, key, terms, waitUntil);
     const lock = await acquisition.run();
     // Without this renewal, a process that was paused could work alongside the next holder.
@@ -47,11 +50,21 @@ async function awaitGrant(table: LockTable, key: string, terms: Terms, reporter?
     await session.waitBriefly(lock.discard());
     terms.signal?.throwIfAborted();
     if (!acquisition.waited) lock.check();
+    roundTrip = Math.min(roundTrip, acquisition.took);
   }
+  const advice = secondsHint("lease", terms.lease) ?? "use a longer lease";
+  throw new LeaseTooShortError(
+    key,
+    `the lease of ${terms.lease} ms ran out ${MAX_LATE_GRANTS} times in a row before a server ` +
+      `confirmed it, at a round trip of up to ${Math.ceil(roundTrip)} ms; ${advice}`,
+  );
 }
 
 /** The acquire of one key. */
 class KeyAcquisition extends Acquisition<HeldLock> {
+  /** How long the grant took. That may include a wait for another holder. */
+  took = 0;
+
   /**
    * Without an offer, a candidate that has died with its leader would get the key for a lease. No
    * client of the fake dies, and there an offer would let a test's next call overtake this one.
@@ -72,6 +85,7 @@ class KeyAcquisition extends Acquisition<HeldLock> {
     const { token } = call.reply;
     const lock = new HeldLock(this.table, token, this.terms, this.attempts(call.connection));
     lock.lease.start(call.notBefore, call.received, this.waited);
+    this.took = call.received - call.notBefore;
     return lock;
   }
 

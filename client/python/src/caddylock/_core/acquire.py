@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
-from math import inf
+from math import ceil, inf
 
 from .._arguments import Terms
 from .._errors import (
     TOO_LONG,
     AcquireCancelled,
+    LeaseTooShort,
     LockError,
     LockTimeout,
     Unavailable,
@@ -33,6 +34,8 @@ _STABLE_AFTER = 1.0
 _CLEANUP_TIMEOUT = 1.0  # A failed acquire waits this long for the server to confirm its cleanup.
 _DOUBT_AFTER_POWER_CUT = 60.0  # A longer doubt needs an operator.
 _LONGEST_LIMIT = 365 * 86400.0  # A longer wait, such as a candidate's, counts as unlimited.
+# A takeover or a pause costs one or two grants, but a lease that is too short costs all.
+_MAX_LATE_GRANTS = 5
 _NOT_REENTRANT = "locks are not reentrant"
 
 
@@ -94,6 +97,7 @@ class Acquire(Acquisition, Request):
     _waits = False  # The current attempt may queue.
     _decided = False  # The final reply has arrived.
     _last: Connection | None = None  # It carries the current attempt, or carried the grant.
+    _late_grants: tuple[float, ...] = ()  # how long each grant took that needed a confirmation
 
     def __init__(
         self, table: Holds, caller: Caller, key: bytes, terms: Terms, provisional: bool = False
@@ -283,6 +287,7 @@ class Acquire(Acquisition, Request):
         self.give_up, self._last = (), None
         if hold.start_lease(self._lease, earliest, self._waits):
             # A process that was paused while it waited must not work beside the next holder.
+            self._late_grants += (self.core.now - earliest,)
             renewal = Renewal(hold)
             self._after(renewal, lambda: self._confirmed(renewal.error))
         else:
@@ -297,10 +302,22 @@ class Acquire(Acquisition, Request):
             self._succeed()
 
     def _start_over(self) -> None:
+        if len(self._late_grants) >= _MAX_LATE_GRANTS:
+            self.fail(self._lease_too_short())
+            return
+
         ReleaseHold(self.holds[0]).start()
         self.holds, self.in_transit, self._tag, self._decided = (), (), 0, False
         self.restart_search()
         self.begin()
+
+    def _lease_too_short(self) -> LeaseTooShort:
+        round_trip = min(self._late_grants)  # It may include a wait for another holder.
+        return LeaseTooShort(
+            f"{self.action()}: the lease of {self.terms.lease * 1000:.0f} ms ran out "
+            f"{_MAX_LATE_GRANTS} times in a row before a server confirmed it, "
+            f"at a round trip of up to {ceil(round_trip * 1000)} ms; use a longer lease"
+        )
 
     def _succeed(self) -> None:
         for hold in self.holds:

@@ -70,10 +70,12 @@ class Hold:
 
         The two are far apart if the acquire waited on a quiet connection. The lock is then renewed
         at once to learn its deadline, and until then half of the lease is assumed to remain.
+        A grant that took over half of the time until the loss counts as a guess too, because a
+        renewal that is as slow would come too late.
         """
         now = self.core.now
-        guessed = waited and now - earliest > lease / 2
-        self.deadline = now + lease / 2 if guessed else earliest + lease
+        guessed = waited and now - earliest > (lease - self.margin) / 2
+        self.deadline = max(earliest + lease, now + lease / 2) if guessed else earliest + lease
         if now - earliest > self.lease / 10:
             self.renew_at = now
         elif self.renews:

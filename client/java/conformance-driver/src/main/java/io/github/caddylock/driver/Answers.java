@@ -6,6 +6,7 @@ import io.github.caddylock.Held;
 import io.github.caddylock.Holder;
 import io.github.caddylock.HolderDetails;
 import io.github.caddylock.KeyStatus;
+import io.github.caddylock.LeaseTooShortException;
 import io.github.caddylock.Lock;
 import io.github.caddylock.LockClientClosedException;
 import io.github.caddylock.LockLostException;
@@ -70,6 +71,7 @@ final class Answers {
             IllegalStateException.class, "released",
             LockClientClosedException.class, "closed",
             InterruptedException.class, "cancelled",
+            LeaseTooShortException.class, "lease-too-short",
             LockUnavailableException.class, "unavailable")
         .getOrDefault(failure.getClass(), "error");
   }

@@ -1,5 +1,6 @@
 package io.github.caddylock.internal.core;
 
+import io.github.caddylock.LeaseTooShortException;
 import io.github.caddylock.LockClientClosedException;
 import io.github.caddylock.LockEvent;
 import io.github.caddylock.LockOptions;
@@ -9,6 +10,9 @@ import java.util.List;
 
 /** Acquires one or more keys in order, all or none. */
 public final class Acquisition implements Cancellable {
+  /** A takeover or a pause costs one or two grants, but a lease that is too short costs all. */
+  private static final int MAX_LATE_GRANTS = 5;
+
   private final Core core;
   private final List<String> keys;
   private final String jobKey;
@@ -23,6 +27,11 @@ public final class Acquisition implements Cancellable {
   private int acquired;
 
   private long stepStart;
+
+  /** How many grants of the next key were not confirmed, and the least time that one took. */
+  private int lateGrants;
+
+  private long roundTrip;
 
   /** Why the acquisition fails once its waiter has withdrawn, or null. */
   private RuntimeException cancelled;
@@ -112,14 +121,35 @@ public final class Acquisition implements Cancellable {
     } else if (grant.isHeld()) {
       fail(failure); // The lease is only a guess, so another holder may have the key by now.
     } else {
-      grants.remove(grant);
-      grant.discard((none, ignored) -> next());
+      startOver(grant);
     }
+  }
+
+  private void startOver(Grant late) {
+    long took = late.lease.grantTook();
+    roundTrip = lateGrants == 0 ? took : Math.min(roundTrip, took);
+    lateGrants++;
+    if (lateGrants < MAX_LATE_GRANTS) {
+      grants.remove(late);
+      late.discard((none, ignored) -> next());
+      return;
+    }
+
+    String detail =
+        "the lease of "
+            + options.lease().toMillis()
+            + " ms ran out "
+            + lateGrants
+            + " times in a row before a server confirmed it, at a round trip of up to "
+            + (roundTrip + Timer.MILLISECOND - 1) / Timer.MILLISECOND
+            + " ms; use a longer lease";
+    fail(new LeaseTooShortException(late.key(), detail));
   }
 
   private void proceed(Grant latest) {
     latest.acquired(stepStart);
     acquired++;
+    lateGrants = 0;
     stepStart = work.trace.start();
     if (grants.size() < keys.size()) {
       latest.onEnd(() -> cancel(latest.failure()));

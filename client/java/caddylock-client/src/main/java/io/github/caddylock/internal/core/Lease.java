@@ -33,6 +33,7 @@ final class Lease {
   private boolean guessed;
   private boolean stopped;
   private long renewAt;
+  private long grantTook;
 
   /** Why the last renewal failed, or null. */
   private RuntimeException lastFailure;
@@ -59,13 +60,16 @@ final class Lease {
 
   /**
    * Starts a lease that the server granted between {@code earliest} and now. If that span is long,
-   * the lease is renewed at once. Until then the client guesses that half of it remains.
+   * the lease is renewed at once. Until then the client guesses that half of it remains. A grant
+   * that took over half of the time until the loss counts as a guess too, because a renewal that is
+   * as slow would come too late.
    */
   void begin(long granted, long earliest, boolean mayHaveQueued) {
     long now = core.now();
-    guessed = mayHaveQueued && now + granted / 2 > earliest + granted;
-    deadline = guessed ? now + granted / 2 : earliest + granted;
-    if (now - earliest > length / 10 || length > cap()) {
+    grantTook = now - earliest;
+    guessed = mayHaveQueued && grantTook > (granted - margin) / 2;
+    deadline = guessed ? Math.max(earliest + granted, now + granted / 2) : earliest + granted;
+    if (grantTook > length / 10 || length > cap()) {
       renewAt = now;
     } else {
       renewAt = automatic ? earliest + length / 3 - margin : Timer.NEVER;
@@ -75,6 +79,11 @@ final class Lease {
 
   boolean isGuessed() {
     return guessed;
+  }
+
+  /** Returns how long the grant took. That may include a wait for another holder. */
+  long grantTook() {
+    return grantTook;
   }
 
   /** Reports whether the holder must stop, because at most the margin is left. */
