@@ -2,6 +2,7 @@ package caddymodule
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
@@ -48,18 +49,20 @@ type Admin struct {
 	// configuration, even one without a lock server.
 	node func() (adminNode, error)
 	api  *api.Handler
+	ctx  caddy.Context
 }
 
 func newAdmin() *Admin {
-	return &Admin{
-		node: runningAdminNode,
-		api: api.New(api.Config{
-			Node: RunningNode,
-			Log:  func() *zap.Logger { return caddy.Log().Named("lock") },
+	a := &Admin{node: runningAdminNode}
+	a.api = api.New(api.Config{
+		Node: RunningNode,
+		Log:  func() *zap.Logger { return caddy.Log().Named("lock") },
 
-			Operator: adminOperator,
-		}),
-	}
+		Operator:    adminOperator,
+		NoOnlookers: true,
+		Revoked:     func(chains [][]*x509.Certificate) bool { return RevokedBy(a.ctx, chains) },
+	})
+	return a
 }
 
 // CaddyModule returns the Caddy module information.
@@ -73,7 +76,8 @@ func (*Admin) CaddyModule() caddy.ModuleInfo {
 // Provision rejects a configuration whose lock addresses belong to another process. The check must
 // happen here, because Caddy opens the admin endpoint before it starts the apps. It would share the
 // other process's admin port or replace its Unix socket.
-func (*Admin) Provision(ctx caddy.Context) error {
+func (a *Admin) Provision(ctx caddy.Context) error {
+	a.ctx = ctx
 	for _, name := range []string{"layer4", "http"} {
 		// Other errors are reported when Caddy loads the app itself.
 		_, _ = ctx.AppIfConfigured(name)

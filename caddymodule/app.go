@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyevents"
@@ -17,6 +18,7 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/metrics"
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
 	"github.com/caddylock/caddylock/internal/logline"
+	"github.com/caddylock/caddylock/replication/revocation"
 )
 
 func init() {
@@ -186,6 +188,8 @@ type App struct {
 	logQueue logqueue.Queue
 	// crls is nil without crl_file.
 	crls *revocations
+	// lists has the latest valid contents of those files.
+	lists atomic.Pointer[revocation.Lists]
 	// tls says where the certificates that the node serves and trusts come from.
 	tls certificateSources
 	// servers are the configuration's servers that serve locks.

@@ -49,8 +49,16 @@ type certificateSources struct {
 	names []string
 	// peerCAs is nil without peer_tls.
 	peerCAs *listeners.Trust
-	// clientCAs verify the certificates of the lock listeners' clients.
-	clientCAs []*listeners.Trust
+	// listeners has an entry for each lock listener, even one without TLS.
+	listeners []listeners.ClientCAs
+}
+
+// clientCAs returns the pools that verify the certificates of the lock listeners' clients.
+func (s *certificateSources) clientCAs() (pools []*listeners.Trust) {
+	for _, l := range s.listeners {
+		pools = append(pools, l.Pools...)
+	}
+	return pools
 }
 
 // provisionCertificates loads the option certificate and the CAs of peer_tls.
@@ -127,6 +135,15 @@ func (a *App) addListenerTLS(ctx caddy.Context, server listeners.Server) error {
 	if err != nil {
 		return fmt.Errorf("reading the trust_pool of a listener: %w", err)
 	}
+
+	names, verifier := []string{a.ownName()}, listeners.ClientCAs{Listen: server.Listen}
+	for _, policy := range policies {
+		names = append(names, policy.Names...)
+		if policy.Clients != nil {
+			verifier.Pools = append(verifier.Pools, policy.Clients)
+		}
+	}
+	a.tls.listeners = append(a.tls.listeners, verifier)
 	if len(policies) == 0 {
 		return nil
 	}
@@ -135,13 +152,6 @@ func (a *App) addListenerTLS(ctx caddy.Context, server listeners.Server) error {
 		return fmt.Errorf("getting the tls app: %w", err)
 	}
 
-	names := []string{a.ownName()}
-	for _, policy := range policies {
-		names = append(names, policy.Names...)
-		if policy.Clients != nil {
-			a.tls.clientCAs = append(a.tls.clientCAs, policy.Clients)
-		}
-	}
 	if slices.Equal(names, []string{""}) && a.tls.files == nil {
 		names = listeners.SiteNames(ctx) // Clients may ask for any of them.
 	}
@@ -169,7 +179,7 @@ func (a *App) certificates() []nodeCertificate {
 			}
 		}
 	}
-	for _, trust := range a.tls.clientCAs {
+	for _, trust := range a.tls.clientCAs() {
 		cas = append(cas, trust.CAs...)
 	}
 

@@ -16,10 +16,11 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// gatedConn is a connection whose admission slot the node updates.
+// gatedConn is a connection whose admission slot the node updates, and whose CAs it follows.
 type gatedConn struct {
 	nodeConn
 	*admission.Slot
+	*connTrust
 }
 
 // nodeConn adapts a layer4 connection to the optional interfaces that the node uses. Reads go
@@ -54,10 +55,15 @@ func (nc nodeConn) Layers() (above *tls.Conn, below *net.Conn) {
 
 // ClientCertificate implements [replication.Certified].
 func (nc nodeConn) ClientCertificate() access.Certificate {
-	if states := l4tls.GetConnectionStates(nc.Connection); len(states) > 0 {
-		return clientcert.FromTLS(states[0])
+	return clientcert.FromTLS(tlsState(nc.Connection))
+}
+
+// tlsState returns the state of the connection's handshake, which is empty without TLS.
+func tlsState(cx *layer4.Connection) *tls.ConnectionState {
+	if states := l4tls.GetConnectionStates(cx); len(states) > 0 {
+		return states[0]
 	}
-	return nil
+	return new(tls.ConnectionState)
 }
 
 // unwrap returns the first connection beneath the layer4 wrappers, usually TLS or the socket.
@@ -92,6 +98,7 @@ func (nc nodeConn) SyscallConn() (syscall.RawConn, error) {
 // Interface guards
 var (
 	_ replication.Gated     = gatedConn{}
+	_ replication.Verified  = gatedConn{}
 	_ replication.Certified = nodeConn{}
 	_ eventloop.Layered     = nodeConn{}
 	_ syscall.Conn          = nodeConn{}

@@ -28,6 +28,7 @@
 //	peertls.go           peer_tls and dialling peers
 //	access*.go           rules, credentials, quotas, operators, and warnings about them
 //	revocation.go        loading and watching crl_file
+//	trust.go             what a removed CA means for open connections
 //	monitor.go           the keys of scheduled jobs to monitor
 //	typos.go             warnings about values that look like mistakes
 //	placeholder.go       placeholder expansion
@@ -101,7 +102,8 @@
 //     a cluster, leaving it, or a new advertised address) waits until the older apps have stopped.
 //  3. The node starts only with the lock of its file, and locks each file that takes that one's place.
 //     A private node also starts if it cannot write that file, and then gets no door.
-//  4. A connection belongs to the node, so cleaning up a configuration does not affect it.
+//  4. A connection belongs to the node, so cleaning up a configuration does not affect it. It must
+//     reconnect only if its listener loses the client's CA, and only once the reload has succeeded.
 //  5. Connections leave file descriptors for the rest of the process, unless the limit is so low
 //     that a burst exhausts it before the gate sees the connections.
 //  6. Clients at max_connections leave enough slots for all peers.

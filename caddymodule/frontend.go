@@ -15,6 +15,7 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/internal/clientcert"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/access"
 )
 
 // FrontEnd is how an HTTP handler uses the node of its process. Its methods may be called
@@ -99,6 +100,14 @@ func (f *FrontEnd) Stopping() context.Context { return f.host.exit.stopping }
 // configuration. Call Retain before the configuration stops, and release at the latest in
 // [caddy.OnExit], because release may be what shuts the node down.
 func (f *FrontEnd) Retain() (release func()) { return f.host.retain() }
+
+// NamesExpiredClient reports whether the certificate of a request names a client of the access rules, and has
+// expired since the TLS handshake.
+func (f *FrontEnd) NamesExpiredClient(r *http.Request) bool {
+	certificate := clientcert.FromTLS(r.TLS)
+	hasExpired := certificate != nil && clientcert.Current(r.TLS) == nil
+	return hasExpired && f.options.Access.Viewer(&access.Credentials{Certificate: certificate}) != nil
+}
 
 // CallerOf returns the sender of a request. Behind a trusted proxy, its address is the client's IP
 // address with port 0. A certificate that has expired since the TLS handshake is left out.

@@ -44,9 +44,12 @@ const slotVar = "lock_slot"
 //
 // See https://github.com/caddylock/caddylock/blob/main/docs/operate/listeners.md for examples.
 type Handler struct {
-	host  *host
-	limit int
-	log   *zap.Logger
+	host *host
+	app  *App
+	// listen has the addresses of the handler's server.
+	listen []caddy.NetworkAddress
+	limit  int
+	log    *zap.Logger
 }
 
 // CaddyModule returns the Caddy module information.
@@ -66,7 +69,7 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 	}
 	app := module.(*App)
 	app.hasHandler = true
-	h.host = app.host
+	h.host, h.app, h.listen = app.host, app, listeners.AddressesOf(ctx)
 	h.limit = limits.MaxSlots()
 	h.log = logline.NewBudget().Logger(logline.Printable(ctx.Logger()))
 	if err := app.addServers(ctx); err != nil {
@@ -95,8 +98,9 @@ func (h *Handler) Handle(cx *layer4.Connection, _ layer4.Handler) error {
 		}
 		defer s.Release()
 	}
+	conn := gatedConn{nodeConn{cx}, s, &connTrust{accepter: h, chains: tlsState(cx).VerifiedChains}}
 	// The node logs its own shutdown.
-	if err := h.host.serve(gatedConn{nodeConn{cx}, s}); err != nil && !errors.Is(err, replication.ErrStopped) {
+	if err := h.host.serve(conn); err != nil && !errors.Is(err, replication.ErrStopped) {
 		h.log.Warn("could not serve a connection",
 			zap.String("event", "connection-failed"), zap.Error(err), clientAddr(cx))
 	}

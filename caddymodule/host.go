@@ -57,6 +57,8 @@ type host struct {
 	// stays after it stops.
 	node atomic.Pointer[replication.Node]
 	exit *exit
+	// running is a copy of apps for connections, which must not wait for mu.
+	running atomic.Pointer[[]*App]
 
 	// mu guards the fields below. It is held while the node starts or shuts down.
 	mu sync.Mutex
@@ -123,7 +125,7 @@ func (h *host) add(a *App) error {
 	if err := h.start(a); err != nil {
 		return nameOwner(err)
 	}
-	h.apps = append(h.apps, a)
+	h.storeApps([]*App{a})
 	return nil
 }
 
@@ -131,7 +133,7 @@ func (h *host) add(a *App) error {
 func (h *host) setRevoked(a *App, lists *revocation.Lists) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	a.settings.options.Revoked = lists
+	a.lists.Store(lists)
 	if len(h.apps) > 0 && newest(h.apps) == a {
 		h.node.Load().SetRevoked(lists)
 	}
@@ -158,7 +160,7 @@ func (h *host) removeLocked(a *App) error {
 	}
 	if len(h.apps) == 1 {
 		err := h.shutdownLocked(a.settings.shutdownTimeout)
-		h.apps = nil
+		h.storeApps(nil)
 		return err
 	}
 	h.setApps(slices.Concat(h.apps[:i], h.apps[i+1:]))
@@ -181,11 +183,17 @@ func (h *host) awaitAudit(a *App) {
 // caller holds mu.
 func (h *host) setApps(apps []*App) {
 	before := h.apps
-	h.apps = apps
+	h.storeApps(apps) // This comes first, so that a connection learns of its CA's removal before it loses that CA's list.
 	same := newest(before) == newest(apps) && clusterApp(before) == clusterApp(apps) && requestLeaseOf(before) == requestLeaseOf(apps)
 	if !same && h.fileLock != nil {
 		h.node.Load().Reconfigure(h.nodeSettings(apps))
 	}
+}
+
+// storeApps replaces the running apps. The caller holds mu, and does not modify apps afterwards.
+func (h *host) storeApps(apps []*App) {
+	h.apps = apps
+	h.running.Store(&apps)
 }
 
 // newest returns the app whose options apply.
@@ -223,6 +231,7 @@ func sameMembership(a, b *replication.Cluster) bool {
 func (h *host) nodeSettings(apps []*App) replication.Settings {
 	s, member := &newest(apps).settings, &clusterApp(apps).settings
 	options := s.options
+	options.Revoked = newest(apps).lists.Load()
 	options.RequestLease = requestLeaseOf(apps)
 	if m := &member.options; m.Quorum != options.Quorum {
 		// A quorum depends on its peers, so its modes wait together with the membership.

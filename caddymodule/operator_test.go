@@ -14,6 +14,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/replication/revocation"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/ports"
@@ -96,6 +97,42 @@ func TestRemoteAdminEnforcesOperatorRights(t *testing.T) {
 	s.Acquire("60", "others/y")
 	if status, body := request(t, http.MethodGet, "http://"+local+"/lock/keys"); status != http.StatusOK || !strings.Contains(body, "others/y") {
 		t.Errorf("local request: got %d %s, want 200 with all keys", status, body)
+	}
+}
+
+func TestUnderAccessRulesARemoteCertificateNeedsAnOperator(t *testing.T) {
+	addr, local := ports.Free(t), ports.Free(t)
+	ca := newAuthority(t)
+	chief := ca.issue("chief")
+	run(t, plainConfig(addr, ""))
+	for _, c := range []struct {
+		rules         string
+		look, handoff int
+	}{
+		{"", http.StatusOK, http.StatusConflict},
+		{operatorsJSON, http.StatusOK, http.StatusConflict},
+		{`"access": {"allow": {"acquire": ["*"]}}`, http.StatusForbidden, http.StatusForbidden},
+		{`"access": {"allow": {"query": ["*"]}}`, http.StatusForbidden, http.StatusForbidden}, // Only the page lets everyone look.
+	} {
+		remote := ports.Free(t)
+		config := strings.Replace(remoteAdmin(addr, local, remote, chief, ca.issue("anna")), `"lock": {}`, `"lock": {`+c.rules+`}`, 1)
+		must(t, caddy.Load([]byte(config), true))
+		byChief := remoteCaller(t, remote, chief)
+		look, body := byChief("GET", "/lock/keys")
+		if handoff, _ := byChief("POST", "/lock/handoff"); look != c.look || handoff != c.handoff {
+			t.Errorf("%s: got %d %s and %d, want %d and %d", c.rules, look, body, handoff, c.look, c.handoff)
+		}
+		if status, body := request(t, http.MethodGet, "http://"+local+"/lock/keys"); status != http.StatusOK {
+			t.Errorf("%s: a local request got %d %s, want 200", c.rules, status, body)
+		}
+	}
+}
+
+func TestWithoutOperatorsTheAdminEndpointAdmitsAnyMachineWithoutTLS(t *testing.T) {
+	t.Parallel()
+	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/lock/status", http.NoBody)
+	if operator, err := adminOperator(nil, r); operator != access.Administrator {
+		t.Errorf("got %+v (%v), want the administrator", operator, err)
 	}
 }
 

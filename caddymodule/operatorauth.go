@@ -83,17 +83,16 @@ func operatorBlock(operators access.Operators, wanted, credential string) string
 	return fmt.Sprintf("operator %s {\n\t%s\n\tallow look *\n}", name, credential)
 }
 
-// adminOperator identifies the sender of a request to the admin endpoint. Caddy has admitted that sender, so it has
-// all rights unless the rules name operators. So has a local request without TLS, because its sender could replace
-// the configuration anyway.
+// adminOperator identifies the sender of a request to the admin endpoint, under access rules.
+//
+// A certificate needs an operator, even if the rules have none, because deleting the last one would otherwise
+// promote it. A sender without TLS could replace the configuration anyway. So it has all rights if it is local, or
+// if the rules name no operator.
 func adminOperator(operators access.Operators, r *http.Request) (*access.Operator, error) {
-	if len(operators) == 0 {
-		return access.Administrator, nil
-	}
 	if r.TLS != nil {
 		return OperatorOf(operators, "", r.TLS)
 	}
-	if isLocalRequest(r) {
+	if len(operators) == 0 || isLocalRequest(r) {
 		return access.Administrator, nil
 	}
 	return nil, errors.New("remote operators must present a client certificate; use Caddy's remote administration, or send the request from the server itself")

@@ -38,5 +38,6 @@ func (h *host) addStandIn(last *App) {
 		s.audit = auditLog(s.log, s.cluster.Advertise)
 	}
 	h.standIn = &App{settings: s}
+	h.standIn.lists.Store(last.lists.Load())
 	h.setApps(append(slices.Clip(h.apps), h.standIn))
 }

@@ -166,14 +166,14 @@ func (r *revocations) warnOfOverdue(lists *revocation.Lists) {
 	}
 }
 
-// prepareCRLs verifies the lists and adds them to the app's options. The returned function starts
-// watching the files.
+// prepareCRLs verifies the lists and gives them to the app. The returned function starts watching
+// the files.
 func (a *App) prepareCRLs() (watch func(), err error) {
 	r := a.crls
 	if r == nil {
 		return func() {}, nil
 	}
-	for _, trust := range a.tls.clientCAs {
+	for _, trust := range a.tls.clientCAs() {
 		r.trusted = append(r.trusted, trust.Pool)
 	}
 	r.trusted = append(r.trusted, listeners.HTTPTrustPools(a.ctx)...)
@@ -182,7 +182,7 @@ func (a *App) prepareCRLs() (watch func(), err error) {
 		return nil, err
 	}
 	r.log = a.settings.log
-	a.settings.options.Revoked = lists
+	a.lists.Store(lists)
 	h := a.host // Cleanup clears the field, perhaps while a list is being read.
 	return func() {
 		go r.watch(a.ctx, lists, func(lists *revocation.Lists) { h.setRevoked(a, lists) })

@@ -133,8 +133,8 @@ func NewNodeIn(w World) *Node {
 
 // Serve serves a connection from a client or a peer until it ends. The caller closes it afterwards.
 // If the connection has a method CloseWrite() error, Serve uses it so that the last replies arrive.
-// The connection may also implement [Certified] and [Gated]. Leave TCP keepalive on, as [net.Listen] does,
-// because nothing else finds a vanished waiter that never pinged.
+// The connection may also implement [Certified], [Verified] and [Gated]. Leave TCP keepalive on, as
+// [net.Listen] does, because nothing else finds a vanished waiter that never pinged.
 //
 // Serve returns only errors that it has not logged, such as [ErrTooManyConnections] and
 // [ErrStopped]. A closed or broken connection is not an error.

@@ -24,6 +24,7 @@ type (
 	Storage   = store.Storage
 	Certified = session.Certified
 	Chained   = session.Chained
+	Verified  = session.Verified
 	Gated     = session.Gated
 )
 

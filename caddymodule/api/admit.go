@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -38,10 +39,16 @@ func (h *Handler) identify(rules *access.Rules, r *http.Request) (*access.Operat
 
 	operator, err := h.identifyAmong(Admit{Operators: true}, rules, r)
 	onlyLooks := r.Method == http.MethodGet || r.Method == http.MethodHead
-	if err != nil && onlyLooks && letsEveryoneLook(rules) {
-		return onlooker, nil
+	if err == nil || !onlyLooks || h.config.NoOnlookers || !letsEveryoneLook(rules) {
+		return operator, err
 	}
-	return operator, err
+
+	// An expired certificate counts too, because its end must not lift the client's denials.
+	client := rules.Viewer(&access.Credentials{Certificate: clientcert.FromTLS(r.TLS)})
+	if client != nil && !client.MayOnAllKeys(access.Look) {
+		return nil, fmt.Errorf("the certificate names the client '%s', which may not query all keys; to show it its own, add 'admit operators clients' to lock_status", client.Name)
+	}
+	return onlooker, nil
 }
 
 // letsEveryoneLook reports whether the rules name no operator, and let anonymous clients query all keys. Fewer keys

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -64,8 +65,13 @@ type Config struct {
 	// in status 403. Default: every request is denied.
 	Operator func(operators access.Operators, r *http.Request) (*access.Operator, error)
 	// Admit says who may use the API. Default: everyone without access rules, and otherwise the operators. If the
-	// rules name none, and let anonymous clients query all keys, everyone may look.
+	// rules name none, and let anonymous clients query all keys, everyone may look whose certificate does not name a
+	// client with fewer keys.
 	Admit Admit
+	// NoOnlookers turns off that last exception.
+	NoOnlookers bool
+	// Revoked reports whether a client's chains are revoked, although the node's lists may not say so. Default: none are.
+	Revoked func(chains [][]*x509.Certificate) bool
 }
 
 // Handler serves the paths listed in the package documentation. Mount it with [http.StripPrefix].
@@ -90,6 +96,9 @@ func New(config Config) *Handler {
 	}
 	if config.Operator == nil {
 		config.Operator = noOperator
+	}
+	if config.Revoked == nil {
+		config.Revoked = func([][]*x509.Certificate) bool { return false }
 	}
 	log := config.Log
 	if log == nil {

@@ -39,7 +39,7 @@ func (h *Handler) view(r *http.Request) (*view, error) {
 // OperatorOf returns the operator that sent r, or [access.Administrator] if the API is open to
 // everyone. It returns an [*Error] if the sender has no access.
 func (h *Handler) OperatorOf(o replication.Options, r *http.Request) (*access.Operator, error) {
-	if r.TLS != nil && o.Revoked.Revoked(r.TLS.VerifiedChains) != nil {
+	if r.TLS != nil && (o.Revoked.Revoked(r.TLS.VerifiedChains) != nil || h.config.Revoked(r.TLS.VerifiedChains)) {
 		return nil, errorf(http.StatusForbidden, "the client certificate was revoked; get a new one")
 	}
 	operator, err := h.identify(o.Access, r)

@@ -68,6 +68,8 @@ func (a *API) Provision(ctx caddy.Context) error {
 	a.handler = lockapi.Handler{
 		Dial:               node.Dial,
 		Caller:             caddymodule.CallerOf,
+		IsRevoked:          func(r *http.Request) bool { return r.TLS != nil && caddymodule.RevokedBy(ctx, r.TLS.VerifiedChains) },
+		NamesExpiredClient: node.NamesExpiredClient,
 		SentURL:            sentURL,
 		IsOwnHost:          isOwnHost,
 		PauseWriteTimeouts: routing.PauseWriteTimeouts,

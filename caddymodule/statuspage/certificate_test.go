@@ -108,3 +108,32 @@ func TestPageForClientsAdvisesNoOperatorBlock(t *testing.T) {
 		t.Errorf("got %d %s, want 403 without that advice", w.Code, w.Body)
 	}
 }
+
+func TestOnlyTheClientThatIsDeniedKeysLosesTheLookOfEveryVisitor(t *testing.T) {
+	url := publicSite(t, `access {
+		allow acquire *
+		allow query *
+		client backup {
+			certificate subject.common_name backup
+			deny query b/*
+		}
+		client deploy {
+			certificate subject.common_name deploy
+			deny acquire b/*
+		}
+	}`, "lock_status")
+
+	for who, valid := range map[string]time.Duration{"backup": time.Hour, "backup after its certificate has expired": -time.Hour} {
+		for _, path := range []string{"/", "/keys", "/keys/b/concealed", "/history", "/denials"} {
+			w := visit(t, url+path, certified("GET", "backup", valid))
+			if w.Code != http.StatusForbidden || !strings.Contains(w.Body.String(), "admit operators clients") {
+				t.Errorf("%s got %d at %s, want 403 with the remedy", who, w.Code, path)
+			}
+		}
+	}
+	for who, change := range map[string]func(*http.Request){
+		"a stranger": fromAfar, "another client": certified("GET", "deploy", time.Hour), "another certificate": certified("GET", "node", time.Hour),
+	} {
+		wantAdmitted(t, who, visit(t, url+"/keys", change), true)
+	}
+}

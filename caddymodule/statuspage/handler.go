@@ -3,6 +3,7 @@ package statuspage
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"fmt"
 	"net/http"
 
@@ -32,7 +33,8 @@ func init() {
 // Without access rules, every visitor sees all keys, holders and tokens, so protect the route.
 type Handler struct {
 	// Who has access. Default: everyone without access rules, and otherwise the operators. If the rules name no
-	// operator, and let anonymous clients query all keys, every visitor may look.
+	// operator, and let anonymous clients query all keys, every visitor may look, unless its
+	// certificate names a client that may not.
 	Admit api.Admit `json:"admit,omitzero"`
 
 	// Allow visitors to force-release locks. Operators are limited to the keys that the access
@@ -73,6 +75,7 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 		User:     user,
 		Operator: operator,
 		Admit:    h.Admit,
+		Revoked:  func(chains [][]*x509.Certificate) bool { return caddymodule.RevokedBy(ctx, chains) },
 	})
 	events, err := ctx.App("events")
 	if err != nil {

@@ -22,28 +22,49 @@ import (
 // Taking access away never widens what a visitor may do. These are the only exceptions:
 //
 //   - Deleting a deny, the line admit, or all rules. Each of them restricts.
-//   - Deleting the last operator, if anonymous clients may query all keys. Every visitor may then look.
+//   - Deleting a client's certificate line, which ends its deny. The client is then like any other visitor.
+//   - Deleting a list. Its certificates are then like any other, at each door that still admits them.
+//   - Deleting the last operator, if anonymous clients may query all keys. A visitor of the page may then look,
+//     unless its certificate names a client that may not.
 //   - A visitor has two credentials, or one that two blocks name. The deletion of one leaves it the rights of the other.
 
-// removable is what an administrator can take away, by its placeholder in narrowedConfig.
+// removable is what an administrator can take away, by its placeholder in narrowedConfig. The constants are its bits.
 var removable = []struct{ name, text string }{
 	{"<backup's line>", "certificate san.dns_names backup"},
 	{"<anna's block>", "operator anna {\ncertificate san.dns_names anna\nallow force_release *\nallow handoff\n}"},
 	{"<ben's block>", "operator ben {\n<ben's line>\nallow force_release b/*\n}"},
 	{"<ben's line>", "user ben"},
 	{"<the login>", "@login header Authorization *\n" + strings.Replace(logins, "basic_auth", "basic_auth @login", 1)},
+	{"<the list>", "crl_file <dir>/crl.pem"},
+	{"<the CA>", "<dir>/ca.pem"},
 }
+
+const (
+	backupsLine = 1 << iota
+	annasBlock
+	bensBlock
+	_
+	_
+	theList
+	theCA
+)
 
 const narrowedConfig = `{
 	admin off
 	auto_https off
+	log {
+		output discard
+	}
 	lock {
-		crl_file <dir>/crl.pem
+		<the list>
 		access {
 			<shared rules>
 			client backup {
 				<backup's line>
+				allow acquire backup/*
 				allow query backup/*
+				deny acquire c/*
+				deny query c/*
 			}
 			<anna's block>
 			<ben's block>
@@ -52,6 +73,15 @@ const narrowedConfig = `{
 	layer4 {
 		<locks> {
 			route {
+				tls {
+					connection_policy {
+						default_sni 127.0.0.1
+						client_auth {
+							mode verify_if_given
+							trust_pool file <dir>/other-ca.pem <port's CA>
+						}
+					}
+				}
 				lock
 			}
 		}
@@ -64,44 +94,24 @@ http://<page> {
 		uri /
 	}
 	<the login>
+	handle_path /api/* {
+		lock_api
+	}
 	lock_status {
 		<admit>
 		force_release
 		handoff
 	}
 }
-# The page has a CA of its own. No lock listener trusts it.
 https://<secure> {
 	bind 127.0.0.1
 	tls <dir>/site.pem <dir>/site-key.pem {
 		client_auth {
-			trust_pool file <dir>/ca.pem
+			trust_pool file <dir>/other-ca.pem <the CA>
 		}
 	}
 	lock_status
 }`
-
-// probes are requests that change nothing, even if they are allowed.
-var probes = []string{
-	"GET /", "GET /keys", "GET /keys/backup/free", "GET /keys/b/free", "GET /keys/c/free", "GET /denials",
-	"DELETE /keys/b/free?token=1", "DELETE /keys/c/free?token=1", "POST /handoff",
-}
-
-// rightsOf returns the probes that the page does not deny.
-func rightsOf(t *testing.T, page string, visitor func(*http.Request)) (allowed []string) {
-	t.Helper()
-	for _, probe := range probes {
-		method, path, _ := strings.Cut(probe, " ")
-		w := visit(t, "http://"+page+path, func(r *http.Request) {
-			visitor(r)
-			r.Method = method
-		})
-		if w.Code != http.StatusForbidden && w.Code != http.StatusUnauthorized {
-			allowed = append(allowed, probe)
-		}
-	}
-	return allowed
-}
 
 // presenting gives a request a certificate that the site has verified ten minutes ago.
 func presenting(t *testing.T, ca *testca.CA, cert tls.Certificate) func(*http.Request) {
@@ -137,83 +147,174 @@ func withoutParts(config string, removed int) string {
 		if removed&(1<<i) != 0 {
 			part.text = ""
 		}
-		config = strings.Replace(config, part.name, part.text, 1)
+		config = strings.ReplaceAll(config, part.name, part.text)
 	}
 	return config
+}
+
+// attempt is one visitor at one door, on a new connection or on one that was opened before anything was removed.
+type attempt struct {
+	visitor, door string
+	isOpen        bool
+}
+
+// by returns the same attempt by another visitor.
+func (a attempt) by(visitor string) attempt { return attempt{visitor, a.door, a.isOpen} }
+
+// table has the probes that each attempt may send under one configuration.
+type table map[attempt][]string
+
+// narrowedVisitors returns the visitors, and writes the files of narrowedConfig.
+func narrowedVisitors(t *testing.T, dir string) map[string]visitor {
+	ca := testca.New()
+	holding := func(cert tls.Certificate) visitor { return visitor{&cert, presenting(t, ca, cert)} }
+	visitors := map[string]visitor{
+		"a stranger":         {present: func(*http.Request) {}},
+		"ben":                {present: func(r *http.Request) { r.SetBasicAuth("ben", "night") }},
+		"an unlisted login":  {present: func(r *http.Request) { r.SetBasicAuth("ops", "night") }},
+		"a nameless sign-on": {present: func(r *http.Request) { r.Header.Set("X-Session", "1") }},
+		"a node":             holding(ca.Issue("node")),
+	}
+	var revoked []tls.Certificate
+	for _, name := range []string{"backup", "anna"} {
+		revoked = append(revoked, ca.Issue(name))
+		visitors[name] = holding(ca.Issue(name))
+		visitors["revoked "+name] = holding(revoked[len(revoked)-1])
+		visitors["expired "+name] = holding(ca.Expired().Issue(name))
+	}
+	revoked = append(revoked, ca.Expired().Issue("node"))
+	visitors["revoked expired node"] = holding(revoked[len(revoked)-1])
+
+	must(t, os.WriteFile(filepath.Join(dir, "crl.pem"), ca.Revoke(revoked...), 0o600))
+	must(t, testca.WriteRoots(filepath.Join(dir, "ca.pem"), ca))
+	must(t, testca.WriteRoots(filepath.Join(dir, "other-ca.pem"), testca.New()))
+	must(t, ca.IssueFiles("127.0.0.1", filepath.Join(dir, "site.pem"), filepath.Join(dir, "site-key.pem")))
+	return visitors
+}
+
+// removals are the sets of parts that the test takes away, each after its subsets. Those are all sets of rules and
+// logins, and then the list. A CA can go only with its list, and the reload before that puts the list back.
+func removals() (sets []int) {
+	for removed := range theList {
+		sets = append(sets, removed)
+	}
+	return append(sets, theList, 0, theList|theCA)
 }
 
 func TestTakingAccessAwayNeverWidensIt(t *testing.T) {
 	locks, _ := site(t, "lock_status")
 	signOn := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Connection", "close") }))
 	defer signOn.Close()
+	dir, page := t.TempDir(), ports.Free(t)
+	visitors := narrowedVisitors(t, dir)
 
-	ca, dir, page := testca.New(), t.TempDir(), ports.Free(t)
-	visitors := map[string]func(*http.Request){
-		"a stranger":         func(*http.Request) {},
-		"ben":                func(r *http.Request) { r.SetBasicAuth("ben", "night") },
-		"an unlisted login":  func(r *http.Request) { r.SetBasicAuth("ops", "night") },
-		"a nameless sign-on": func(r *http.Request) { r.Header.Set("X-Session", "1") },
-		"a node":             presenting(t, ca, ca.Issue("node")),
-	}
-	var revoked []tls.Certificate
-	for _, name := range []string{"backup", "anna"} {
-		revoked = append(revoked, ca.Issue(name))
-		visitors[name] = presenting(t, ca, ca.Issue(name))
-		visitors["revoked "+name] = presenting(t, ca, revoked[len(revoked)-1])
-		visitors["expired "+name] = presenting(t, ca, ca.Expired().Issue(name))
-	}
-	must(t, os.WriteFile(filepath.Join(dir, "crl.pem"), ca.Revoke(revoked...), 0o600))
-	must(t, testca.WriteRoots(filepath.Join(dir, "ca.pem"), ca))
-	must(t, ca.IssueFiles("127.0.0.1", filepath.Join(dir, "site.pem"), filepath.Join(dir, "site-key.pem")))
+	for _, c := range []struct {
+		shared, admit string
+		// portsCA is empty if only a site trusts the visitors' CA.
+		portsCA string
+		// backupsProbes counts what backup may do at first, at the lock port, at lock_api and at the page.
+		backupsProbes [3]int
+	}{
+		{"allow acquire *", "", "<the CA>", [3]int{2, 2, 0}},
+		{"allow query *", "", "<the CA>", [3]int{2, 2, 0}},
+		{"allow acquire *", "admit operators clients", "", [3]int{0, 2, 3}},
+	} {
+		config := strings.NewReplacer("<locks>", locks, "<page>", page, "<secure>", ports.Free(t), "<sign-on>", signOn.URL,
+			"<shared rules>", c.shared, "<admit>", c.admit, "<port's CA>", c.portsCA).Replace(narrowedConfig)
 
-	const everyoneLooks, bothOperators = "allow query *", 0b110
-	looks := probes[:6]
-	for _, c := range []struct{ shared, admit string }{{"allow acquire *", ""}, {everyoneLooks, ""}, {"allow acquire *", "admit operators clients"}} {
-		config := strings.NewReplacer("<dir>", dir, "<locks>", locks, "<page>", page, "<secure>", ports.Free(t), "<sign-on>", signOn.URL,
-			"<shared rules>", c.shared, "<admit>", c.admit).Replace(narrowedConfig)
-
-		rights := make([]map[string][]string, 1<<len(removable))
-		for removed := range rights {
-			load(t, withoutParts(config, removed))
-			rights[removed] = make(map[string][]string)
-			var ofEveryone []string
-			if c.shared == everyoneLooks && removed&bothOperators == bothOperators {
-				ofEveryone = looks
-			}
-
-			for name, visitor := range visitors {
-				got := rightsOf(t, page, visitor)
-				rights[removed][name] = got
-				wantWithin := func(act string, before []string) {
-					if slices.ContainsFunc(got, func(probe string) bool { return !slices.Contains(slices.Concat(before, ofEveryone), probe) }) {
-						t.Fatalf("%s: %s may %q, and before only %q, in\n%s", act, name, got, before, withoutParts(config, removed))
+		tables, open := make(map[int]table), make(map[string]map[string]connection)
+		for _, removed := range removals() {
+			text := strings.ReplaceAll(withoutParts(config, removed), "<dir>", dir)
+			load(t, text)
+			tables[removed] = make(table)
+			for name, v := range visitors {
+				if open[name] == nil {
+					open[name], _ = v.connect(t, locks, page)
+				}
+				doors, hangUp := v.connect(t, locks, page)
+				for door, fresh := range doors {
+					tables[removed][attempt{name, door, true}] = open[name][door]()
+					failsSitesHandshake := removed&theCA != 0 && v.certificate != nil && (door == statusPage || door == lockAPI)
+					if !failsSitesHandshake {
+						tables[removed][attempt{name, door, false}] = fresh()
 					}
 				}
-
-				for i, part := range removable {
-					if removed&(1<<i) != 0 {
-						wantWithin("without "+part.name, rights[removed&^(1<<i)][name])
-					}
-				}
-				if !slices.Contains([]string{"backup", "anna", "ben"}, name) {
-					wantWithin("without a valid credential that the rules name", nil)
-				}
+				hangUp()
 			}
-			if got := rights[removed]["a stranger"]; !slices.Equal(got, ofEveryone) {
-				t.Fatalf("a stranger may %q, want %q, in\n%s", got, ofEveryone, withoutParts(config, removed))
+
+			everyoneLooks := c.shared == "allow query *" && removed&(annasBlock|bensBlock) == annasBlock|bensBlock
+			for a, got := range tables[removed] {
+				if flaw := flawOf(tables, removed, a, everyoneLooks); flaw != "" {
+					t.Fatalf("%+v may %q, %s, in\n%s", a, got, flaw, text)
+				}
 			}
 		}
 
-		wantOfBackup := 0
-		if c.admit != "" {
-			wantOfBackup = 3
-		}
-		for name, want := range map[string]int{"anna": len(probes), "ben": 4, "backup": wantOfBackup} {
-			if got := rights[0][name]; len(got) != want {
-				t.Errorf("%+v: %s may %q, want %d of the probes", c, name, got, want)
+		for _, isOpen := range []bool{false, true} {
+			for a, want := range map[attempt]int{
+				{"anna", statusPage, isOpen}:   len(probes),
+				{"anna", remoteAdmin, isOpen}:  len(adminProbes),
+				{"ben", statusPage, isOpen}:    4,
+				{"backup", lockPort, isOpen}:   c.backupsProbes[0],
+				{"backup", lockAPI, isOpen}:    c.backupsProbes[1],
+				{"backup", statusPage, isOpen}: c.backupsProbes[2],
+			} {
+				if got := tables[0][a]; len(got) != want {
+					t.Errorf("%+v: %+v may %q, want %d of the probes", c, a, got, want)
+				}
 			}
 		}
 	}
+}
+
+// flawOf says what is wrong with the rights of an attempt after a removal, or returns "".
+func flawOf(tables map[int]table, removed int, a attempt, everyoneLooks bool) string {
+	now := tables[removed]
+	got := now[a]
+	exceeds := func(bounds ...[]string) bool {
+		return slices.ContainsFunc(got, func(probe string) bool { return !slices.Contains(slices.Concat(bounds...), probe) })
+	}
+	var ofEveryone []string
+	if everyoneLooks && a.door == statusPage {
+		ofEveryone = probes[:6]
+	}
+	unrevoked, isListed := strings.CutPrefix(a.visitor, "revoked ")
+	// Remote administration has certificates of its own, so it admits them whichever CAs the listeners trust.
+	listHasLapsed := removed == theList || (removed&theList != 0 && a.door == remoteAdmin && !a.isOpen)
+
+	switch {
+	case isListed && listHasLapsed:
+		if exceeds(now[a.by(unrevoked)], now[a.by("a stranger")]) {
+			return "which is more than an unlisted certificate may"
+		}
+		return ""
+	case isListed && len(got) > 0:
+		return "although it is revoked"
+	case a.visitor == "a stranger" && a.door == statusPage && !slices.Equal(got, ofEveryone):
+		return fmt.Sprintf("and not %q", ofEveryone)
+	case !slices.Contains([]string{"backup", "anna", "ben"}, a.visitor) && exceeds(now[a.by("a stranger")]):
+		return "without a valid credential that the rules name"
+	case strings.HasSuffix(a.visitor, "backup") && removed&backupsLine == 0 && strings.Contains(strings.Join(got, ""), "c/"):
+		return "although its block denies c/*"
+	}
+
+	for i, part := range removable {
+		bit := 1 << i
+		if removed&bit == 0 {
+			continue
+		}
+		before, excused := tables[removed&^bit], ofEveryone
+		if removed&theCA != 0 {
+			before = tables[0]
+		}
+		if bit == backupsLine && strings.HasSuffix(a.visitor, "backup") {
+			excused = now[a.by("a stranger")]
+		}
+		if exceeds(before[a], excused) {
+			return fmt.Sprintf("but only %q with %s", before[a], part.name)
+		}
+	}
+	return ""
 }
 
 // blocksIn returns the blocks that a refusal prints for the site and for access.

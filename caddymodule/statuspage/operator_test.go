@@ -7,11 +7,13 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 // logins all have the password "night", with a hash that is quick to compare.
@@ -152,33 +154,62 @@ func TestForwardAuthIdentifiesOperator(t *testing.T) {
 	}
 }
 
-func TestSignOnWithoutNamesIsOneOperator(t *testing.T) {
+// signOn starts a login that accepts any cookie, and exempts the path /status if it names its users. It returns its address.
+func signOn(t *testing.T, user string) string {
 	login := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")
-		if r.Header.Get("Cookie") == "" {
+		switch {
+		case r.Header.Get("Cookie") != "":
+			w.Header().Set("Remote-User", user)
+		case user == "" || r.Header.Get("X-Forwarded-Uri") != "/status":
 			w.WriteHeader(http.StatusUnauthorized)
 		}
 	}))
-	defer login.Close()
-	directives := printed(t, "docs/reference/access-rules.md", "~^2 ops")
-	_, address := siteWith(t, operatorRules, strings.Replace(directives, "localhost:9091", strings.TrimPrefix(login.URL, "http://"), 1))
+	t.Cleanup(login.Close)
+	return strings.TrimPrefix(login.URL, "http://")
+}
 
-	if resp, body := request(t, http.MethodGet, address+"/status", "Cookie", "a=b"); !strings.Contains(body, `"operator":{"name":"chief"`) {
-		t.Errorf("got %s %s, want operator chief", resp.Status, body)
+// signOnRecipes returns the reference's recipes, for a login at addr.
+func signOnRecipes(t *testing.T, addr string) (recipes []string) {
+	content, err := os.ReadFile("../../docs/reference/access-rules.md")
+	must(t, err)
+	for block := range strings.SplitSeq(string(content), "```\n") {
+		if strings.HasPrefix(block, "forward_auth") {
+			recipes = append(recipes, strings.ReplaceAll(block, "localhost:9091", addr))
+		}
 	}
-	if resp, body := request(t, http.MethodGet, address+"/status"); resp.StatusCode != http.StatusUnauthorized {
-		t.Errorf("a visitor without a session got %s %s, want 401", resp.Status, body)
+	return recipes
+}
+
+func TestSignOnGivesAllWhoPassItOneName(t *testing.T) {
+	for i, c := range []struct {
+		user           string
+		withoutSession int
+	}{{"carla", http.StatusForbidden}, {"", http.StatusUnauthorized}} {
+		t.Run("user="+c.user, func(t *testing.T) {
+			_, address := siteWith(t, operatorRules, signOnRecipes(t, signOn(t, c.user))[1+i])
+			if resp, body := request(t, http.MethodGet, address+"/status", "Cookie", "a=b"); !strings.Contains(body, `"operator":{"name":"chief"`) {
+				t.Errorf("got %s %s, want operator chief", resp.Status, body)
+			}
+			if resp, _ := request(t, http.MethodGet, address+"/status", "Remote-User", "ops"); resp.StatusCode != c.withoutSession {
+				t.Errorf("a visitor without a session got %s, want %d", resp.Status, c.withoutSession)
+			}
+		})
 	}
 }
 
 func TestSignOnRecipesAdmitNoOneWithoutTheirLogin(t *testing.T) {
-	for _, text := range []string{"Remote-User", "~^2 ops"} {
-		t.Run(text, func(t *testing.T) {
-			_, withoutLogin, _ := strings.Cut(printed(t, "docs/reference/access-rules.md", text), "}\n")
-			_, address := siteWith(t, operatorRules, withoutLogin)
-			if resp, body := request(t, http.MethodGet, address+"/status", "Remote-User", "ops"); resp.StatusCode != http.StatusForbidden {
-				t.Errorf("got %s %s, want 403", resp.Status, body)
-			}
-		})
+	botFilter := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Connection", "close") }))
+	defer botFilter.Close()
+	for i, recipe := range signOnRecipes(t, ports.Free(t)) {
+		_, withoutLogin, _ := strings.Cut(recipe, "}\n")
+		for name, before := range map[string]string{"alone": "", "behind a filter for bots": "forward_auth " + botFilter.URL + " {\nuri /\n}\n"} {
+			t.Run(fmt.Sprint("recipe ", i+1, " ", name), func(t *testing.T) {
+				_, address := siteWith(t, operatorRules, before+withoutLogin)
+				if resp, _ := request(t, http.MethodGet, address+"/status", "Remote-User", "ops"); resp.StatusCode != http.StatusForbidden {
+					t.Errorf("got %s, want 403", resp.Status)
+				}
+			})
+		}
 	}
 }

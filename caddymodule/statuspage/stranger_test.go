@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
-	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/caddylock/caddylock/test/ports"
 )
@@ -28,21 +27,12 @@ func publicSite(t *testing.T, rules, directives string) (url string) {
 // visit hands a request from this machine to the site's server, after change has altered it.
 func visit(t *testing.T, url string, change func(*http.Request)) *httptest.ResponseRecorder {
 	t.Helper()
-	app, err := caddy.ActiveContext().App("http")
-	if err != nil {
-		t.Fatal(err)
-	}
 	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, url, nil)
-	for _, server := range app.(*caddyhttp.App).Servers {
-		if server.Listen[0] == r.Host {
-			r.RemoteAddr = "127.0.0.1:50000"
-			change(r)
-			server.ServeHTTP(w, r)
-			return w
-		}
-	}
-	t.Fatalf("no server listens for %s", url)
-	return nil
+	server := serverAt(t, r.Host)
+	r.RemoteAddr = "127.0.0.1:50000"
+	change(r)
+	server.ServeHTTP(w, r)
+	return w
 }
 
 func fromAfar(r *http.Request) { r.RemoteAddr = "192.0.2.1:50000" }

@@ -16,8 +16,7 @@ type Policy struct {
 	Clients []Client
 	// Quotas apply to the identities that match their patterns.
 	Quotas []PatternQuota
-	// Operators may use the status page and the admin API. If there are none, anyone who can reach
-	// these may use them.
+	// Operators may use the status page and the admin API.
 	Operators []Operator
 }
 

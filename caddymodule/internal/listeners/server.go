@@ -7,6 +7,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 	"github.com/mholt/caddy-l4/layer4"
+	"go.uber.org/zap"
 )
 
 // Server is a server of the layer4 app or of the http app. An HTTP server can serve locks through
@@ -16,7 +17,7 @@ type Server struct {
 	App, Name string
 	// Listen holds the server's addresses, with placeholders expanded.
 	Listen []caddy.NetworkAddress
-	// Routes are the raw layer4 routes. A route that Caddy had already provisioned is empty.
+	// Routes are the raw layer4 routes.
 	Routes layer4.RouteList
 	// tls describes TLS that the http app terminates before the routes, in the form of a layer4 tls
 	// handler. It is nil if there is none.
@@ -37,7 +38,7 @@ func Find(ctx caddy.Context) (found []Server) {
 		case *layer4.App:
 			for name, server := range app.Servers {
 				if ServesLocks(server.Routes) {
-					found = append(found, Server{"layer4", name, parseListen(server.Listen), copyRoutes(server.Routes), nil})
+					found = append(found, Server{"layer4", name, parseListen(server.Listen), routesAsWritten(ctx, name, server), nil})
 				}
 			}
 		case *caddyhttp.App:
@@ -61,9 +62,39 @@ func parseListen(listen []string) (addrs []caddy.NetworkAddress) {
 	return addrs
 }
 
-// copyRoutes copies the raw fields that Caddy clears when it provisions the routes.
-func copyRoutes(routes layer4.RouteList) (copies layer4.RouteList) {
-	for _, route := range routes {
+// AddressesOf returns the addresses of the server whose lock handler is being provisioned.
+func AddressesOf(ctx caddy.Context) []caddy.NetworkAddress {
+	for _, module := range slices.Backward(ctx.Modules()) {
+		switch app := module.(type) {
+		case *caddyhttp.App:
+			return SiteOf(ctx).Listen
+		case *layer4.App:
+			// The earlier servers have lost their raw routes, and the later ones have no addresses yet.
+			for _, server := range app.Servers {
+				hasBegun := len(*privateField[[]caddy.NetworkAddress](server, "listenAddrs", zap.NewNop())) > 0
+				if hasBegun && ServesLocks(server.Routes) {
+					return parseListen(server.Listen)
+				}
+			}
+			return nil
+		}
+	}
+	return nil
+}
+
+// routesAsWritten returns the raw routes of a layer4 server. Caddy has already cleared those before the lock
+// handler's route, and one of them may have the tls handler.
+//
+// Reliance: A context keeps its configuration in the private field cfg, with the raw text of each app that is still
+// being provisioned. See TestRemovedCAEndsConnectionsAtEveryKindOfListener.
+func routesAsWritten(ctx caddy.Context, name string, server *layer4.Server) (copies layer4.RouteList) {
+	var written layer4.App
+	config := *privateField[*caddy.Config](&ctx, "cfg", zap.NewNop())
+	if config != nil && json.Unmarshal(config.AppsRaw["layer4"], &written) == nil && written.Servers[name] != nil {
+		return written.Servers[name].Routes
+	}
+
+	for _, route := range server.Routes {
 		copies = append(copies, &layer4.Route{MatcherSetsRaw: route.MatcherSetsRaw, HandlersRaw: route.HandlersRaw})
 	}
 	return copies

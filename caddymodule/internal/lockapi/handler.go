@@ -30,6 +30,10 @@ type Handler struct {
 	Dial func(context.Context, replication.Caller) (net.Conn, error)
 	// Caller returns the sender of a request.
 	Caller func(*http.Request) replication.Caller
+	// IsRevoked reports whether the lists of this server revoke the certificate of a request.
+	IsRevoked func(*http.Request) bool
+	// NamesExpiredClient reports whether the certificate of a request names a client, and has expired since the handshake.
+	NamesExpiredClient func(*http.Request) bool
 	// SentURL returns the URL of a request as it was before any rewrite.
 	SentURL func(*http.Request) *url.URL
 	// IsOwnHost reports whether the server's configuration names the host of a request.
@@ -110,6 +114,9 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if q.key == "" {
 		return serveOpenAPI(w, sent)
 	}
+	if err := h.checkCertificate(w, r, q); err != nil {
+		return err
+	}
 	if r.Method == http.MethodPost {
 		return h.postWithinBudget(w, r, q)
 	}
@@ -126,6 +133,25 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	default:
 		return query(ctx, w, s, q)
 	}
+}
+
+// checkCertificate refuses a request whose certificate the active node would misjudge. That node may have dropped
+// the list that revokes it. And it never sees an expired certificate, so it would take the client for an anonymous
+// one, to which the client's denials and quotas do not apply.
+func (h *Handler) checkCertificate(w http.ResponseWriter, r *http.Request, q *request) error {
+	switch {
+	case h.IsRevoked(r):
+		// The hello before a ping puts the attempt into the active node's denials and audit trail.
+		s := h.sessionFor(r, q)
+		s.close() // A session from the pool has already said hello.
+		_, _ = s.do(r.Context(), wire.Request{Op: wire.OpPing})
+		s.close()
+		return refusal(wire.CodeRevoked)
+	case q.accessToken == "" && h.NamesExpiredClient(r):
+		w.Header().Set("Connection", "close")
+		return newProblem(http.StatusUnauthorized, wire.CodeDenied, "the client certificate has expired; connect again with a current one")
+	}
+	return nil
 }
 
 // post answers a POST, and cancels an acquire that its caller cannot know of.

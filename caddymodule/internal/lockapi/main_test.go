@@ -64,12 +64,14 @@ func (s *server) newHandler() *Handler {
 		Caller: func(r *http.Request) replication.Caller {
 			return replication.Caller{Addr: netip.MustParseAddrPort(r.RemoteAddr)}
 		},
-		SentURL:      func(r *http.Request) *url.URL { return r.URL },
-		IsOwnHost:    func(r *http.Request) bool { return r.Host == "locks.test" },
-		DefaultLease: 30 * time.Second,
-		MaxLease:     24 * time.Hour,
-		Exiting:      context.Background(),
-		Memory:       requestmemory.NewBudget(0),
+		IsRevoked:          func(*http.Request) bool { return false },
+		NamesExpiredClient: func(*http.Request) bool { return false },
+		SentURL:            func(r *http.Request) *url.URL { return r.URL },
+		IsOwnHost:          func(r *http.Request) bool { return r.Host == "locks.test" },
+		DefaultLease:       30 * time.Second,
+		MaxLease:           24 * time.Hour,
+		Exiting:            context.Background(),
+		Memory:             requestmemory.NewBudget(0),
 	}
 }
 

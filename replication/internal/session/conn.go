@@ -89,6 +89,8 @@ func newConn(s *Server, socket net.Conn) *Conn {
 	if certified, ok := socket.(Certified); ok {
 		c.principal.credentials.Certificate = certified.ClientCertificate()
 	}
+	c.principal.verified, _ = socket.(Verified)
+	c.principal.isRevoked(o.Revoked) // A reload can drop the list with its CA right after Open has checked that CA.
 	if socket, ok := socket.(Supervised); ok {
 		c.supervised = socket.IsSupervised()
 	}

@@ -26,13 +26,15 @@ func (a *age) exceeds(now, since lockcore.Instant, maxAge time.Duration) bool {
 // changes, which would otherwise close most of them at once.
 func (s *Server) ResetConnAges() { s.agesSince.Store(int64(s.Env.Now())) }
 
-// replaceIfOld asks the client to reconnect if the connection is too old or its certificate has
-// expired. It closes the connection once that is idle, or after the client timeout.
+// replaceIfOld asks the client to reconnect if the connection is too old, its certificate has
+// expired, or its CA was removed. It closes the connection once that is idle, or after the client timeout.
 func (c *Conn) replaceIfOld(now lockcore.Instant, wall time.Time) {
 	s, o := c.server, c.options()
 	switch a := &c.age; {
 	case a.askedAt == 0:
-		if a.exceeds(now, lockcore.Instant(s.agesSince.Load()), o.MaxConnectionAge) || c.principal.certificateExpired(wall) {
+		isOld := a.exceeds(now, lockcore.Instant(s.agesSince.Load()), o.MaxConnectionAge)
+		_, lostCA := c.principal.caRemoved()
+		if isOld || lostCA || c.principal.certificateExpired(wall) {
 			a.askedAt = now
 			s.Conns.markClosing(&c.entry)
 			c.expectMove()

@@ -25,10 +25,20 @@ type Chained interface {
 	Chains() [][]*x509.Certificate
 }
 
+// Verified is implemented by a connection whose listener can stop trusting the CA of the client's certificate.
+type Verified interface {
+	// CARemoved reports whether the newest configuration has taken that CA from the listener, and whether that
+	// configuration can no longer fail. It must report the removal before the node gets that configuration's
+	// revocation lists. It may be called concurrently, and must not block.
+	CARemoved() (removed, final bool)
+}
+
 // principal holds a client's credentials. It caches what they mean until the rules or the
 // revocation lists change. It is not safe for concurrent use, but may be copied.
 type principal struct {
 	credentials access.Credentials
+	// verified may be nil.
+	verified Verified
 
 	rules  *access.Rules
 	client *access.Client
@@ -66,14 +76,27 @@ func (p *principal) identity(rules *access.Rules) (name string, known bool) {
 }
 
 // isRevoked reports whether the lists contain a certificate of the client's chain.
+//
+// A corrected list restores the client's rights. But a list has to go together with its CA, so a client that
+// is revoked when its CA is removed stays revoked.
 func (p *principal) isRevoked(lists *revocation.Lists) bool {
 	if p.lists != lists {
-		p.lists, p.revoked = lists, nil
-		if certificate, ok := p.credentials.Certificate.(Chained); ok {
+		p.lists = lists
+		removed, _ := p.caRemoved()
+		staysRevoked := removed && p.revoked != nil
+		if certificate, ok := p.credentials.Certificate.(Chained); ok && !staysRevoked {
 			p.revoked = lists.Revoked(certificate.Chains())
 		}
 	}
 	return p.revoked != nil
+}
+
+// caRemoved is [Verified.CARemoved] for any connection. It may be called concurrently with the other methods.
+func (p *principal) caRemoved() (removed, final bool) {
+	if p.verified == nil {
+		return false, false
+	}
+	return p.verified.CARemoved()
 }
 
 // judge decides whether the client may send the request. A cancel is always allowed, because it only

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -115,10 +116,17 @@ func (s *Server) Serve(socket net.Conn) (fromPeer []byte, err error) {
 	return nil, nil
 }
 
+// errCARemoved is for a handshake that has outlasted its configuration. The node may no longer have the list that
+// revokes its client.
+var errCARemoved = errors.New("a reload changed the listener's trust_pool during the handshake, so the client must connect again")
+
 // Open registers a connection without reading from it. The caller then calls [Conn.Step] while
 // there is input, and [Conn.Close]. The simulator does so in place of Serve.
 func (s *Server) Open(socket net.Conn) (*Conn, error) {
 	c := newConn(s, socket)
+	if removed, _ := c.principal.caRemoved(); removed {
+		return c, errCARemoved
+	}
 	evicted, err := s.Conns.add(&c.entry)
 	if evicted != nil {
 		s.Env.ClientLog().With(s.Conns.Summary().Fields()...).Warn("connection limit reached: closed a connection that sent no request or has no rights",
