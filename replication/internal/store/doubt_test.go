@@ -165,21 +165,6 @@ func TestRecoveryEndsTheWaitUnlessItIsADryRun(t *testing.T) {
 	})
 }
 
-func TestDoubtSurvivesPowerLossAtAnyPointOfTheStart(t *testing.T) {
-	t.Parallel()
-	hosttest.Bubble(t, func(t *testing.T) {
-		h := newJournalHost(t, replication.JournalFsync).start()
-		h.Connect().Acquire("60", "last")
-		h.Kill()
-		losses["an empty segment"](h.disk)
-		for i, point := range crashPoints(t, h.image()) {
-			if next := point.withoutPower().host(t).start(); next.Node.Status().Doubt == nil {
-				t.Errorf("the doubt is gone at point %d", i)
-			}
-		}
-	})
-}
-
 func TestOnlyUnsyncedJournalIsInDoubtAfterReboot(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -167,23 +166,6 @@ func TestWaitersKeepTheirPlacesAcrossCrash(t *testing.T) {
 	})
 }
 
-// crashPoints returns an image for every step of a node's start that changes what is on the disk.
-func crashPoints(t *testing.T, from image) (images []image) {
-	h := from.host(t)
-	var mu sync.Mutex
-	h.disk.Before(func(op, name string) {
-		mu.Lock()
-		defer mu.Unlock()
-		if name != "probe" && (op == "sync" || op == "rename" || op == "remove") {
-			images = append(images, h.image())
-		}
-	})
-	h.start()
-	last := h.image()
-	h.Kill()
-	return append(images, last)
-}
-
 func TestRepeatedCrashesDuringStartLoseNothing(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {
@@ -192,13 +174,13 @@ func TestRepeatedCrashesDuringStartLoseNothing(t *testing.T) {
 		crashed := h.image()
 		h.MustStop()
 		for _, from := range []image{crashed, h.image()} {
-			for n, first := range crashPoints(t, from) {
+			for n, first := range from.crashPointsOfAStart(t) {
 				first.expect(t, "held")
 				first.withoutPower().expect(t, "held")
 				if n%4 != 2 {
 					continue
 				}
-				for _, second := range crashPoints(t, first)[4:] {
+				for _, second := range first.crashPointsOfAStart(t)[4:] {
 					second.expect(t, "held")
 				}
 			}

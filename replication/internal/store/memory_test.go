@@ -262,7 +262,7 @@ func TestPowerLossDuringAMigrationChangesNothing(t *testing.T) {
 			hosttest.BubbleRun(t, dir, func(t *testing.T) {
 				recorded := images[dir]
 				want := recorded.outcome(t)
-				for n, point := range crashPoints(t, recorded) {
+				for n, point := range recorded.crashPointsOfAStart(t) {
 					for _, storage := range []*memstorage.Storage{point.storage, recorded.storage} {
 						if got := (image{point.disk, storage}).withoutPower().outcome(t); got != want {
 							t.Errorf("point %d: got %s, want %s", n, got, want)

@@ -26,7 +26,9 @@ type Found struct {
 	hasManifest bool
 	// manifestDamage is set if the file exists, but yields no manifest.
 	manifestDamage error
-	notes          notes
+	// manifestLost reports whether the journal was written with a manifest that is gone, or replaced by an earlier one.
+	manifestLost bool
+	notes        notes
 	// renamed reports whether the directory has only taken the place of one that was renamed under a running node.
 	renamed bool
 	// unsaved is nil unless a process has found these files in the place of its own.
@@ -193,16 +195,16 @@ func (s *Store) readState(ctx context.Context, f *Found) error {
 	return nil
 }
 
-// setAside renames a state file that is damaged or from a later release, and returns an error that says so.
+// setAside copies a state file that is damaged or from a later release, and returns an error that says so. The file
+// may be the only sign of a loss, so it stays until [Store.Start] has saved the manifest. If the copy fails, only
+// the next state file replaces it.
 func (s *Store) setAside(ctx context.Context, file []byte, reason error) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	at, key := s.place.Load(), s.stateKey()
+	key := s.stateKey()
 	aside := key + ".unreadable"
-	err := at.Store(ctx, aside, file)
-	if err == nil {
-		err = at.Delete(ctx, key)
-	}
+	err := s.place.Load().Store(ctx, aside, file)
+	s.hasStateFile, s.hasCopiedState = false, err == nil
 
 	s.env.Log().Warn("set aside an unreadable state file", zap.String("event", "state-unreadable"),
 		zap.String("file", key), zap.String("set_aside_as", aside), zap.Error(reason), zap.NamedError("setting_aside", err))

@@ -18,13 +18,18 @@ type replayed struct {
 }
 
 // lastRecorded is a journal's last record of bounds.
-type lastRecorded struct{ next, unsyncedBoot uint64 }
+type lastRecorded struct {
+	next, unsyncedBoot uint64
+	// hasBoot reports whether the record has the field for the boot, even if that is 0. Release 0.2 lacks it.
+	hasBoot bool
+}
 
 // lastBounds returns the zero value if the journal has no valid record of bounds.
 func lastBounds(c journal.Contents) (last lastRecorded) {
 	for _, record := range slices.Concat(c.Snapshot, c.Log) {
 		if v, rest, err := numbers(record, kindBounds, 2); err == nil && v[1] <= oplog.MaxGeneration {
-			if last = (lastRecorded{next: v[1]}); len(rest) >= 8 {
+			last = lastRecorded{next: v[1], hasBoot: len(rest) >= 8}
+			if last.hasBoot {
 				last.unsyncedBoot = binary.LittleEndian.Uint64(rest)
 			}
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
@@ -76,6 +77,37 @@ func TestNodeStartsIfDamagedStateCannotBeSetAside(t *testing.T) {
 			t.Errorf("after a failed %v: got file %q, want it unchanged", at, got)
 		}
 		h.Connect().Acquire("30", "k")
+	}
+}
+
+// After a rollback on a full disk, the file may be the only copy of a later release's locks.
+func TestUnreadableStateFileStaysUntilItsCopyAndTheManifestAreWritten(t *testing.T) {
+	t.Parallel()
+	invalid := encodeAsIs(&store.State{Generation: 946684801, Held: []lockcore.Held{{Key: []byte("no token"), Owner: new(lockcore.Owner)}}})
+	for kind, file := range map[string]string{"a later release": "caddylock state 3\n", "an invalid record": string(invalid)} {
+		for failure, fail := range map[string]func(*journalHost){
+			"nothing":      func(*journalHost) {},
+			"the copy":     func(h *journalHost) { h.Storage.BreakAt("store", "state.unreadable", memstorage.Fails) },
+			"the manifest": func(h *journalHost) { h.disk.Fill(true) },
+		} {
+			hosttest.BubbleRun(t, kind+"/"+failure+" fails", func(t *testing.T) {
+				h := newJournalHost(t, replication.JournalOn)
+				h.Storage.Put("state", file)
+				fail(h)
+				if stays := h.start().Storage.Has("state"); stays != (failure != "nothing") {
+					t.Errorf("after the start, the file exists: %t", stays)
+				}
+				if failure == "the manifest" {
+					return
+				}
+
+				h.acceptLoss()
+				time.Sleep(2 * store.RetryInterval)
+				if h.Storage.Get("state") != file && h.Storage.Get("state.unreadable") != file {
+					t.Error("the only copy is lost")
+				}
+			})
+		}
 	}
 }
 

@@ -51,6 +51,8 @@ type Store struct {
 	// These are the files of the start that are not removed yet.
 	notes                        notes
 	hasStateFile, hasUnsavedNote bool
+	// hasCopiedState reports whether the start has found an unreadable state file, and has copied it.
+	hasCopiedState bool
 }
 
 // place is a storage, and the prefix of this node's keys in it.
@@ -99,11 +101,13 @@ func (s *Store) Start() {
 	s.Journal.settleIn()
 	s.FollowDoors()
 	s.Journal.maintain()
-	written := s.writeManifest()
-	if !written {
+	if err := s.Journal.flushManifest(); err != nil {
 		return
 	}
 
+	if s.hasCopiedState {
+		_ = s.deleteState(s.env.Context) // If it stays, the next start copies it again.
+	}
 	s.notes.removeImported(s.Journal.dir)
 	if s.hasUnsavedNote {
 		_ = s.Journal.dir.Remove(unsavedName) // If it stays, the next start only waits for what is left of its locks.
