@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
+	"runtime"
 	"sync"
 	"time"
 
@@ -15,40 +15,47 @@ import (
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
-const (
-	// relockInterval is how long a second process can start unnoticed after the lock file has left its path.
-	relockInterval = time.Second
-	// maxLockedFiles bounds the descriptors of a node whose lock file is replaced again and again, as by rsync.
-	maxLockedFiles = 8
-)
+// relockInterval is how long a second process can start unnoticed after the locked files have left their paths.
+const relockInterval = time.Second
 
 // fileLock keeps a second process from running the same node. Caddy would not notice one, because it lets processes
 // share a port. The system releases the lock when the process dies.
 //
-// A lock belongs to a file, and the file can be deleted or moved. So the node also locks each file that takes its place.
-// It keeps the earlier locks, because it follows a directory that is renamed.
+// A lock belongs to a file, and the file can be deleted or moved. Start scripts like to delete a lock file, so the node
+// that holds node.lock also locks node.id. It also locks each file that takes the place of either. It keeps its first
+// node.lock, whose folder may return to the path. It gives up those in between, because they would keep their disks busy.
 //
 // It does not lock the directory. That would refuse replicas that share only certificates, and a start during a backup
 // under flock.
 type fileLock struct {
-	path string
+	path, idPath string
 	// released is closed by release.
 	released chan struct{}
 
 	mu sync.Mutex
-	// files are the locked files, oldest first.
-	files []lockedFile
+	// first is the first node.lock, latest the last file that has taken its place, and id the last node.id.
+	first, latest, id lockedFile
 }
 
+// lockedFile is zero if it has no file.
 type lockedFile struct {
 	lock *flock.Flock
 	info fs.FileInfo
 }
 
+// replace unlocks the file, and takes next in its place.
+func (f *lockedFile) replace(next lockedFile) (err error) {
+	if f.lock != nil {
+		err = f.lock.Unlock()
+	}
+	*f = next
+	return err
+}
+
 // takeFileLock locks the node's file. A private node goes on without it if its disk takes no writes. The store reports
 // such a disk.
 func takeFileLock(isPrivate bool) (*fileLock, error) {
-	l := &fileLock{path: nodeFile(".lock"), released: make(chan struct{})}
+	l := &fileLock{path: nodeFile(".lock"), idPath: nodeFile(".id"), released: make(chan struct{})}
 
 	// A reader can lock a file too, so a lock server starts on a read-only disk. A site behind a read-only mount must
 	// not do that, because it would keep the data's owner from starting.
@@ -60,24 +67,41 @@ func takeFileLock(isPrivate bool) (*fileLock, error) {
 	var locked bool
 	err := journal.OSDir(filepath.Dir(l.path)).Create()
 	if err == nil {
-		locked, err = l.tryLock(options...)
+		locked, err = l.tryLock(l.path, options...)
 	}
 	switch {
 	case err != nil && !isPrivate:
 		return nil, fmt.Errorf("creating the lock node's file %s: %w", l.path, err)
 	case err == nil && !locked:
-		return nil, fmt.Errorf("another caddy process already serves this lock node: it holds %s; stop that process first, "+
-			"or let the directive lock use a lock server with the option servers, or give each process its own data directory "+
-			"(XDG_DATA_HOME) and one shared storage for the certificates, in which case each grants its own locks and slots", l.path)
+		return nil, errHeld(l.path)
 	}
 	return l, nil
 }
 
+func errHeld(path string) error {
+	return fmt.Errorf("another caddy process already serves this lock node: it holds %s; stop that process first, "+
+		"or let the directive lock use a lock server with the option servers, or give each process its own data directory "+
+		"(XDG_DATA_HOME) and one shared storage for the certificates, in which case each grants its own locks and slots", path)
+}
+
 var forWriting = flock.SetFlag(os.O_CREATE | os.O_RDWR)
 
-// tryLock locks the file that is at the path now. It does not hold mu meanwhile, because the disk may hang.
-func (l *fileLock) tryLock(options ...flock.Option) (locked bool, err error) {
-	lock := flock.New(l.path, append(options, flock.SetPermissions(0o600))...)
+// lockID locks node.id if the node holds node.lock. It fails only if another process has that lock, because node.lock
+// suffices on a disk that cannot lock this file. It does nothing on Windows, where a lock would keep backups from
+// reading the ID, and where nobody can delete an open node.lock.
+func (l *fileLock) lockID() error {
+	if runtime.GOOS == "windows" || !l.holdsPath() || l.holds(l.idPath) {
+		return nil
+	}
+	if locked, err := l.tryLock(l.idPath, flock.SetFlag(os.O_RDONLY)); err == nil && !locked {
+		return errHeld(l.idPath)
+	}
+	return nil
+}
+
+// tryLock locks the file that is at path now. It does not hold mu meanwhile, because the disk may hang.
+func (l *fileLock) tryLock(path string, options ...flock.Option) (locked bool, err error) {
+	lock := flock.New(path, append(options, flock.SetPermissions(0o600))...)
 	if locked, err = lock.TryLock(); !locked {
 		return false, err
 	}
@@ -91,15 +115,19 @@ func (l *fileLock) tryLock(options ...flock.Option) (locked bool, err error) {
 	default:
 	}
 
-	l.files = append(l.files, lockedFile{lock, info})
-	if len(l.files) > maxLockedFiles {
-		_ = l.files[1].lock.Unlock()
-		l.files = slices.Delete(l.files, 1, 2)
+	switch file := (lockedFile{lock, info}); {
+	case path == l.idPath:
+		_ = l.id.replace(file)
+	case l.first.lock == nil:
+		l.first = file
+	default:
+		_ = l.latest.replace(file)
+		_ = l.id.replace(lockedFile{}) // The new folder may have no node.id to replace it.
 	}
 	return true, nil
 }
 
-// follow locks each new file at the path, until release. It does so only while the node claims that path, because an open
+// follow locks each new file at the paths, until release. It does so only while the node claims them, because an open
 // file would keep an operator from taking back a wrong mount.
 func (l *fileLock) follow(claimsPath func() bool) {
 	ticker := time.NewTicker(relockInterval)
@@ -109,35 +137,37 @@ func (l *fileLock) follow(claimsPath func() bool) {
 		case <-l.released:
 			return
 		case <-ticker.C:
-			if !l.holdsPath() && claimsPath() {
+			holdsBoth := l.holdsPath() && l.holds(l.idPath)
+			if !holdsBoth && claimsPath() {
 				l.relock()
 			}
 		}
 	}
 }
 
-// relock locks the file at the path. It creates that file but not its directory, because an operator who has moved the
-// directory may be about to put a link there.
+// relock locks the files at the paths. It creates node.lock but not its directory, because an operator who has moved the
+// directory may be about to put a link there. The store reports a disk that takes no writes, and another node's data.
 func (l *fileLock) relock() {
-	_, _ = l.tryLock(forWriting) // The store reports a disk that takes no writes, and another node's data.
+	if !l.holdsPath() {
+		_, _ = l.tryLock(l.path, forWriting)
+	}
+	_ = l.lockID()
 }
 
-// holdsPath reports whether the file at the path is locked by this node.
-func (l *fileLock) holdsPath() bool {
-	info, err := os.Stat(l.path)
+// holdsPath reports whether this node has locked the node.lock that is at the path now.
+func (l *fileLock) holdsPath() bool { return l.holds(l.path) }
+
+func (l *fileLock) holds(path string) bool {
+	info, err := os.Stat(path)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return err == nil && slices.ContainsFunc(l.files, func(f lockedFile) bool { return os.SameFile(f.info, info) })
+	return err == nil && (os.SameFile(l.first.info, info) || os.SameFile(l.latest.info, info) || os.SameFile(l.id.info, info))
 }
 
-// release unlocks all files. Call it once.
-func (l *fileLock) release() (err error) {
+// release unlocks all files. Call it once. node.id comes first, so that the next holder of node.lock finds it free.
+func (l *fileLock) release() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	close(l.released)
-	for _, f := range l.files {
-		err = errors.Join(err, f.lock.Unlock())
-	}
-	l.files = nil
-	return err
+	return errors.Join(l.id.replace(lockedFile{}), l.latest.replace(lockedFile{}), l.first.replace(lockedFile{}))
 }

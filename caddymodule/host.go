@@ -266,7 +266,7 @@ func (h *host) start(a *App) error {
 		return err
 	}
 	isLocked := lock.holdsPath()
-	if err := h.startNode(a); err != nil {
+	if err := h.startNode(a, lock); err != nil {
 		_ = lock.release()
 		return err
 	}
@@ -279,8 +279,11 @@ func (h *host) start(a *App) error {
 }
 
 // startNode starts the node, or a new one if the current one has already run.
-func (h *host) startNode(a *App) error {
+func (h *host) startNode(a *App, lock *fileLock) error {
 	id, err := loadNodeID(a.isPrivate())
+	if err == nil {
+		err = lock.lockID()
+	}
 	if err != nil {
 		return err
 	}
