@@ -223,6 +223,29 @@ func TestProcessStopsOnAFullDiskKeepAllLocks(t *testing.T) {
 	}
 }
 
+func TestProcessFreesADiskFromWhichItsDataHasMovedOn(t *testing.T) {
+	effort.SkipUnlessFull(t, "mounts file systems for real processes")
+	t.Parallel()
+	n, _ := startOnDisk(t, "")
+	n.awaitToken("A 600 try held")
+	second := realdisk.Mount(t, n.Path("second"))
+	realdisk.Mount(t, n.Path("third"))
+
+	link := filepath.Join(n.DataDir(), "lock")
+	from := link
+	for _, to := range []string{n.Path("second/lock"), n.Path("third/lock")} {
+		n.Signal(syscall.SIGSTOP) // Otherwise the node could write a new folder before the link is there.
+		err := errors.Join(os.CopyFS(to, os.DirFS(from)), os.RemoveAll(from), os.RemoveAll(link), os.Symlink(to, link))
+		n.Signal(syscall.SIGCONT)
+		if err != nil {
+			t.Fatal(err)
+		}
+		poll.Until(t, "the node has locked its file at "+to, n.hasFileLock)
+		from = to
+	}
+	second.Reboot() // It fails if the disk stays busy.
+}
+
 // nobody is the ID of a user without rights.
 const nobody = 65534
 

@@ -190,9 +190,9 @@ func TestSiteAnswersWhileItsDiskTakesNoWrites(t *testing.T) {
 	s.await(200, "")
 }
 
-// hasFileLock reports whether a second process would fail to start on the site's data.
-func (s *limitedSite) hasFileLock() bool {
-	file := flock.New(filepath.Join(s.DataDir(), "lock", "node.lock"), flock.SetFlag(os.O_RDONLY))
+// hasFileLock reports whether a second process would fail to start on the node's data.
+func (n *Node) hasFileLock() bool {
+	file := flock.New(filepath.Join(n.DataDir(), "lock", "node.lock"), flock.SetFlag(os.O_RDONLY))
 	defer file.Unlock()
 	isFree, err := file.TryLock()
 	return !isFree && err == nil
