@@ -141,9 +141,9 @@ func TestProcessPlannedStopKeepsLocksTwice(t *testing.T) {
 func TestProcessServesWhileTheJournalFails(t *testing.T) {
 	t.Parallel()
 	h, admin := newHome(t), ports.Free(t)
-	// A file in the directory's place stops root too, unlike permissions.
-	must(t, os.MkdirAll(filepath.Dir(h.journal()), 0o700))
-	must(t, os.WriteFile(h.journal(), nil, 0o600))
+	// A folder in the snapshot's way stops root too, unlike permissions. The node can still write its manifest.
+	obstacle := filepath.Join(h.journal(), "snapshot.new")
+	must(t, os.MkdirAll(filepath.Join(obstacle, "content"), 0o700))
 	config := withAdmin(h.addr, admin, "")
 	p := h.serve(config)
 	token := nodetest.Dial(t, h.addr).Acquire("3600", "k")
@@ -155,7 +155,7 @@ func TestProcessServesWhileTheJournalFails(t *testing.T) {
 		t.Errorf("caddy_lock_journal_writable is %q, want 0", got)
 	}
 
-	must(t, os.Remove(h.journal()))
+	must(t, os.RemoveAll(obstacle))
 	p.awaitEvent("journal-resumed")
 	if got := scrape(t, admin); got["caddy_lock_journal_writable"] != "1" || got["caddy_lock_journal_bytes"] == "0" {
 		t.Errorf("after the repair: got %v, want a writable journal with a size", got)
