@@ -1,20 +1,18 @@
-"""What only the spread for threads does, and its example."""
+"""What only the spread for threads does."""
 
 import queue
 import signal
-import subprocess
 import sys
 import threading
-from pathlib import Path
 
 import pytest
 
-from caddylock import Client, ClientClosed, Refused, current_lock
+from caddylock import ClientClosed, Refused, current_lock
 from caddylock.election import Term
 from caddylock.spread import Spread
 from caddylock.testing import FakeServer
 from replicas import Group, membership
-from support import PATIENCE, environment, run_program, until
+from support import PATIENCE, run_program, until
 
 
 @pytest.mark.parametrize("caller", ["the work", "the handler"])
@@ -117,60 +115,3 @@ def test_closing_the_client_ends_the_replica_and_its_work() -> None:
     locks.close()
     assert isinstance(outcome.exception(PATIENCE), ClientClosed)
     assert server.client().holder("a") is None
-
-
-@pytest.mark.parametrize("example", ["outbox", "outbox_asyncio"])
-def test_two_copies_of_the_example_divide_the_shards_and_hand_them_over_on_sigterm(
-    address: str, rival: Client, tmp_path: Path, example: str
-) -> None:
-    def loads() -> list[int]:
-        holders = filter(None, (rival.holder(f"billing/outbox/{n}") for n in range(16)))
-        names = [holder.name.partition("@")[0] for holder in holders]
-        return [names.count("red"), names.count("blue")]
-
-    def start(name: str) -> subprocess.Popen[bytes]:
-        command, variables = [sys.executable, "-m", example], {"LOCK_NAME": name}
-        with (tmp_path / name).open("w") as output:
-            return subprocess.Popen(command, env=environment(address) | variables, stdout=output)
-
-    with start("red") as red, start("blue") as blue:
-        try:
-            until(lambda: loads() == [8, 8] and "sending a of" in (tmp_path / "red").read_text())
-            red.terminate()
-            until(lambda: loads() == [0, 16])
-            blue.terminate()
-            until(lambda: None not in (red.poll(), blue.poll()))
-        finally:
-            red.kill()
-            blue.kill()
-    assert (red.returncode, blue.returncode, loads()) == (0, 0, [0, 0])
-
-
-def test_the_example_begins_no_message_after_a_loss_and_waits_for_its_threads() -> None:
-    program = """
-        import runpy, threading
-        from unittest import mock
-        from caddylock.spread import Spread
-        from caddylock.testing import FakeServer
-
-        server, sent, both = FakeServer().install(), [], threading.Barrier(2)
-        with mock.patch.object(Spread, "run"):
-            relay = runpy.run_module("outbox")["relay"]
-
-        def send(line):
-            if both.wait() == 0:
-                server.lose("k")
-            both.wait()
-            sent.append(line.split()[1])
-
-        def work(term):
-            with mock.patch("builtins.print", send):
-                relay(term)
-            print(sorted(sent), any("Pool" in thread.name for thread in threading.enumerate()))
-            spread.stop()
-
-        spread = Spread(server.client(), "g", ["k"], interval=3600, on_error=lambda _: None)
-        spread.run(work)
-        server.close()
-    """
-    assert run_program("", program) == "['a', 'b'] False\n"

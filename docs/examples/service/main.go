@@ -28,6 +28,10 @@ import (
 
 const (
 	shardCount = 16
+	// batchSize is the number of steps in one batch of a shard, such as its messages and the mark that they are sent.
+	batchSize = 3
+	// stepTimeout limits a step of a batch. It is below the 7.5 seconds that a shard's worker has to stop in an outage.
+	stepTimeout = 5 * time.Second
 	// orderWait is how long a request waits for another one on the same order.
 	orderWait = 5 * time.Second
 	// drainTime is how long requests may go on after SIGTERM. Closing the client can take 5 seconds more,
@@ -83,7 +87,7 @@ func serve(ctx context.Context, listener net.Listener, write step) error {
 	// Both log their errors and try again. Both begin to stop when ctx ends, and their stop functions wait for that.
 	stopScheduler := scheduler.Start(ctx, func(ctx context.Context) error { return repeat(ctx, "billing/scheduler", write) })
 	defer stopScheduler()
-	stopOutbox := outbox.Start(ctx, func(ctx context.Context, key string) error { return repeat(ctx, key, write) })
+	stopOutbox := outbox.Start(ctx, func(ctx context.Context, key string) error { return relay(ctx, key, write) })
 	defer stopOutbox()
 
 	routes := http.NewServeMux()
@@ -108,6 +112,26 @@ func repeat(ctx context.Context, key string, write step) error {
 			return err
 		}
 	}
+}
+
+// relay works on a shard in batches. It finishes its batch at a handover, because the next worker would
+// repeat an unfinished one. After a loss, it stops within the batch.
+func relay(term context.Context, shard string, write step) error {
+	ctx := context.WithoutCancel(term) // A handover ends only term.
+	for client.Check(term) == nil {
+		for range batchSize {
+			if err := client.Check(ctx); err != nil {
+				return err // The lock is lost.
+			}
+			limited, cancel := context.WithTimeout(ctx, stepTimeout)
+			err := write(limited, shard, client.TokenFrom(ctx))
+			cancel()
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func shipOrder(locks *client.Client, write step) http.HandlerFunc {

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/locktest"
 	"github.com/caddylock/caddylock/test/leaks"
 )
@@ -32,20 +33,23 @@ type fleet struct {
 	mu      sync.Mutex
 	writers map[string]*replica
 	tokens  map[string]uint64
-	log     strings.Builder
+	// steps counts the steps on shards by their tokens, without those whose context has ended.
+	steps map[uint64]int
+	log   strings.Builder
 }
 
 // inFleet runs a test in virtual time.
 func inFleet(t *testing.T, test func(t *testing.T, f *fleet)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fleet{Server: locktest.NewForEnv(t), t: t, writers: make(map[string]*replica), tokens: make(map[string]uint64)}
+		f.steps = make(map[uint64]int)
 		log.SetOutput(&f.log)
 		t.Cleanup(func() { log.SetOutput(os.Stderr) })
 		test(t, f)
 	})
 }
 
-func (f *fleet) write(r *replica, key string, token uint64) {
+func (f *fleet) write(ctx context.Context, r *replica, key string, token uint64) {
 	f.mu.Lock()
 	if f.writers[key] != nil || token == 0 || token < f.tokens[key] {
 		f.t.Errorf("%s: a step with the token %d overlaps or follows one with %d", key, token, f.tokens[key])
@@ -57,6 +61,9 @@ func (f *fleet) write(r *replica, key string, token uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delete(f.writers, key)
+	if strings.HasPrefix(key, "billing/outbox/") && ctx.Err() == nil {
+		f.steps[token]++
+	}
 }
 
 // keysOf counts the keys with a prefix on which the replica works.
@@ -93,8 +100,8 @@ func (f *fleet) startReplica() *replica {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	result := make(chan error)
 	go func() {
-		result <- serve(ctx, r, func(_ context.Context, key string, token uint64) error {
-			f.write(r, key, token)
+		result <- serve(ctx, r, func(ctx context.Context, key string, token uint64) error {
+			f.write(ctx, r, key, token)
 			return nil
 		})
 	}()
@@ -181,6 +188,40 @@ func TestWorkStopsAtALossAndResumesWithANewToken(t *testing.T) {
 			}
 		}
 		f.expectWork(blue, 1, 16)
+	})
+}
+
+func TestHandoverFinishesEachBatch(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		blue, green := f.startReplica(), f.startReplica()
+		if err := errors.Join(blue.stop(), green.stop()); err != nil {
+			t.Error(err)
+		}
+		if len(f.steps) < 24 {
+			t.Errorf("got %d terms, want the 16 of the first replica and 8 more", len(f.steps))
+		}
+		for token, steps := range f.steps {
+			if steps%batchSize != 0 {
+				t.Errorf("the term %d has ended within a batch, after %d steps", token, steps)
+			}
+		}
+	})
+}
+
+func TestLossEndsABatchBeforeItsNextStep(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		steps := 0
+		err := f.NewClient().Do(t.Context(), "shard", func(ctx context.Context) error {
+			return relay(ctx, "shard", func(context.Context, string, uint64) error {
+				steps++
+				f.Lose("shard")
+				<-ctx.Done()
+				return nil
+			})
+		})
+		if steps != 1 || !errors.Is(err, client.ErrLost) {
+			t.Errorf("got %d steps and the error %v, want one step and a loss", steps, err)
+		}
 	})
 }
 

@@ -1,16 +1,30 @@
-"""The program of outbox.py, for asyncio."""
+"""The program of relay.py, for asyncio."""
 
 import asyncio
 import signal
+
+import aio_outbox as outbox
 
 from caddylock.aio import Client
 from caddylock.election import AsyncTerm
 from caddylock.spread import AsyncSpread
 
 
+async def send_batch(term: AsyncTerm) -> None:
+    batch = await outbox.next_batch(term.key)
+    for message in batch:
+        term.check_lock()
+        await outbox.send(message, term.token)
+    await outbox.mark_sent(batch, term.token)
+
+
 async def relay(term: AsyncTerm) -> None:
-    while term.held:  # The task is cancelled only once, and a library can drop that.
-        print(f"sending a of {term.key} with token {term.token}")
+    while term.held:
+        batch = asyncio.create_task(send_batch(term))
+        try:
+            await asyncio.shield(batch)
+        finally:
+            await batch
         await asyncio.sleep(0.25)
 
 
@@ -24,7 +38,8 @@ async def main() -> None:
         replica.add_done_callback(lambda _: terminated.set())
         await terminated.wait()
         await spread.stop()
-        await replica  # It raises the refusal, if one has ended the replica.
+        await replica  # It raises if a refusal has ended the replica.
 
 
-asyncio.run(main())
+if __name__ == "__main__":
+    asyncio.run(main())
