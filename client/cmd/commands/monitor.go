@@ -63,6 +63,9 @@ It needs the right to acquire KEY, and does not change the lock. Only a holder o
 counts as a run, so repeating it postpones no alert. A later --monitor replaces the
 interval.
 
+Do not monitor the key of a leader or a shard. A long term is overdue, and a crash
+leaves the key failing under a healthy successor.
+
 ` + cli.ExitHelp
 
 const monitorExample = `
