@@ -73,7 +73,7 @@ type Period struct {
 type History struct {
 	Source
 	Coverage
-	// LongWait is the shortest wait that is recorded.
+	// LongWait is the shortest wait that is recorded, unless it has a note and times out.
 	LongWait Seconds `json:"long_wait"`
 	// Records are sorted by their end, newest first.
 	Records []Record `json:"records"`
@@ -106,6 +106,7 @@ type Record struct {
 	Node string `json:"node,omitempty"`
 	// Event is "wait" or "skipped" for an acquire, and "run", "expired" or "forced" for a hold. An
 	// acquire is skipped if it does not wait, and finds a holder that has had the key for long.
+	// With a note, any holder will do.
 	// "deadlock" is one wait of a possible deadlock, at the time when that was found.
 	// "released" is a hold that is recorded only because it had a note, or because a person released it.
 	// "doubt" says that locks may have been lost. It has a Cause, and no key or client.

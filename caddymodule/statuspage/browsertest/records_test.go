@@ -137,6 +137,17 @@ func TestOnlyAReportedSuccessIsGreenAndNoJobColoursTheCluster(t *testing.T) {
 	p.wantCleanConsole()
 }
 
+func TestHistoryNamesTheHolderOfAPoolThatRefusedACustomer(t *testing.T) {
+	cluster, node := startOneNode(t)
+	callAs(t, node, "train", "A 3600 0 gpu/0")
+	callAs(t, node, "train", "A 3600 0 gpu/1")
+	callAs(t, node, "gateway", "L 1 gpu/0\nL 1 gpu/1\nA#1+note=customer-4711 60 try -")
+
+	p := open(t, startBrowser(t), cluster.urls[node]+"#history&note=4711", desktop)
+	p.await("#history tbody", "skipped", "customer-4711", "held by", "“train", "wanted 1 of gpu/{0..1}")
+	p.wantCleanConsole()
+}
+
 func TestTimelineShowsANoteAsTextAlthoughNobodyWaited(t *testing.T) {
 	cluster := startPagesOf(t, clustertest.Config{Size: 1})
 	job := nodetest.Dial(t, cluster.Nodes[0].Addr)

@@ -166,6 +166,13 @@ func TestTableNamesTheMemberOfAHoldOnAnotherKey(t *testing.T) {
 	wantParts(t, table, "  still held then\n", "  on gpu/1, still held then\n")
 }
 
+func TestStoryNamesTheHoldersOfAPoolThatRefusedATry(t *testing.T) {
+	t.Parallel()
+	hold := adminapi.PastHold{Member: new(adminapi.KeyOf("gpu/0")), Holder: adminapi.Owner{ClientName: "train@web1"}, End: "held"}
+	try := adminapi.Record{Event: "skipped", Key: adminapi.KeyOf("gpu/{0..1}"), PoolHolders: []adminapi.PastHold{hold}}
+	wantParts(t, (&screen{width: 200}).story("", []adminapi.Record{try}), `held by "train@web1"`)
+}
+
 func TestOutagesHaveTheirTimesAndAreNotCalledUnknown(t *testing.T) {
 	t.Parallel()
 	at := func(second int) time.Time { return time.Date(2030, 1, 31, 3, 0, second, 0, time.Local) }
