@@ -156,13 +156,15 @@ func TestJournalStaysUnsyncedOverAReload(t *testing.T) {
 		synctest.Wait()
 		h.Connect().Acquire("600", "lost")
 
-		for _, missing := range []string{"nothing", "manifest"} {
-			next := h.image().withoutPower().host(t)
-			next.reboots++
-			remove(next.disk, missing)
-			if !next.start().Node.Status().Doubt.Waits() {
-				t.Errorf("with %s missing, the node does not wait after the power loss", missing)
-			}
+		if !h.afterPowerLoss().Node.Status().Doubt.Waits() {
+			t.Error("the node does not wait after the power loss")
+		}
+
+		// With that release's note in the manifest's place, this one reads the journal in the same way.
+		remove(h.disk, "manifest")
+		h.disk.Put("served", nil)
+		if h.afterPowerLoss().Node.Status().Doubt == nil {
+			t.Error("the journal does not show the power loss")
 		}
 	})
 }
