@@ -136,7 +136,7 @@ const End Place = 1 << 32
 // PlaceOf returns the place of a key, whether or not it is in the table. Keys can share a place.
 func (t *Table) PlaceOf(key []byte) Place { return Place(hashOf(t.locks.sum(key))) }
 
-// scanBudget is roughly how many index slots, or disconnected waiters, one call visits.
+// scanBudget is roughly how many index slots, or waiters, one call visits.
 const scanBudget = 512
 
 // Scan calls visit for a batch of keys that wants accepts, starting at from, and returns the place of
@@ -211,6 +211,9 @@ func (x *index) scan(first Place, wants func(l *lock) bool) (found []*lock, next
 
 // Contended calls visit for a batch of keys that have waiters. Start with from = -1 and continue with
 // next until it is -1 again. That visits at least once each key that had waiters throughout.
+//
+// It sees no candidates, because they stand by on purpose. So it leaves them out of Waiters and Waited, and
+// skips a key that has no other waiter.
 func (t *Table) Contended(now Instant, from int, visit func(*Seen)) (next int) {
 	// Walk backwards. Removing a queue moves the last one into its place, and that one has already
 	// been visited.
@@ -219,10 +222,14 @@ func (t *Table) Contended(now Instant, from int, visit func(*Seen)) (next int) {
 		last = min(from, last)
 	}
 	for left := scanBudget; last >= 0 && left > 0; last-- {
-		l := t.queues[last].lock
-		left -= t.describeCost(l)
-		s := t.describe(now, l)
-		visit(&s)
+		q := t.queues[last]
+		left -= 1 + q.size()
+		waiters, since := q.count(func(w *waiter) bool { return !t.isCandidate(now, w) })
+		if waiters > 0 {
+			s := t.describe(now, q.lock)
+			s.Waiters, s.Waited = waiters, t.ageTime(now).Since(since)
+			visit(&s)
+		}
 	}
 	return last
 }
@@ -256,18 +263,4 @@ func (t *Table) HeldBy(from int, wants func(*Owner) bool, visit func(key []byte)
 		return -1
 	}
 	return next
-}
-
-// LongestWait returns the age of a key's oldest waiter, or 0. It leaves out the waiters for whose remaining
-// wait ignore returns true.
-func (t *Table) LongestWait(now Instant, key []byte, ignore func(left time.Duration) bool) time.Duration {
-	l := t.locks.find(key)
-	if l == nil || !l.hasWaiters() {
-		return 0
-	}
-	first := t.queue(l).sinceOf(func(w *waiter) bool { return !ignore(w.waitEnd.Until(now)) })
-	if first == Never {
-		return 0
-	}
-	return t.ageTime(now).Since(first)
 }

@@ -169,15 +169,15 @@ func (q *queue) since() Instant {
 	return first
 }
 
-// sinceOf is like since for the waiters that count. It returns Never if there is none.
-func (q *queue) sinceOf(counts func(*waiter) bool) Instant {
-	first := Never
+// count returns the number of waiters that match, and when the oldest of them was queued.
+func (q *queue) count(matches func(*waiter) bool) (waiters int, since Instant) {
+	since = Never
 	see := func(w *waiter) {
-		if w.queued < first && counts(w) {
-			first = w.queued
+		if matches(w) {
+			waiters, since = waiters+1, min(since, w.queued)
 		}
 	}
-	for w := q.first; w != nil && first == Never; w = w.next {
+	for w := q.first; w != nil; w = w.next {
 		see(w)
 	}
 	for _, resumed := range q.reconnected.heap {
@@ -189,7 +189,7 @@ func (q *queue) sinceOf(counts func(*waiter) bool) Instant {
 	for _, offered := range q.offers.heap {
 		see(offered.item.waiter)
 	}
-	return first
+	return waiters, since
 }
 
 // addQueue gives the lock an empty queue.

@@ -30,8 +30,8 @@ type Claim struct {
 	Age       time.Duration
 }
 
-// Stalls is like [Table.Contended] for the keys that have a holder and a waiter of at least minAge. It
-// leaves out the younger ones, and reuses s for each key. work counts the keys and claims that it read.
+// Stalls is like [Table.Contended] for the keys that have a holder and a waiter of at least minAge. It sees
+// candidates, leaves out the younger waiters, and reuses s for each key. work counts the keys and claims that it read.
 func (t *Table) Stalls(now Instant, from int, minAge time.Duration, s *Stall, visit func(*Stall)) (next, work int) {
 	isCandidate := func(w *waiter) bool { return t.isCandidate(now, w) }
 	ageTime := t.ageTime(now)

@@ -45,7 +45,8 @@ func (n *Node) Browse(ctx context.Context, l Listing, delimiter string) (Directo
 	return n.shards.Browse(ctx, l, delimiter)
 }
 
-// Contended returns up to limit keys with the longest waits, and as many with the longest queues.
+// Contended returns up to limit keys with the longest waits, and as many with the longest queues. The
+// candidates of elections and spreads count for neither, and are not among a lock's Waiters.
 func (n *Node) Contended(limit int) (byWait, byQueue []Lock) { return n.shards.Contended(limit, nil) }
 
 // ContendedAmong is like Contended for the selected keys. See [KeyFilter] for the filter's rules.

@@ -109,6 +109,43 @@ func TestLongestWaitLeavesOutOnlyCandidates(t *testing.T) {
 	}
 }
 
+func TestCandidatesAreNoContention(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		const candidacy = "A 300 315360000 "
+		holder := h.ConnectAsync()
+		resign := holder.Acquire(t, "300", "leader")
+		holder.Acquire(t, "300", "mixed")
+		holder.Acquire(t, "300", "order")
+		h.ConnectAsync().Send(candidacy+"leader", candidacy+"leader", candidacy+"mixed", candidacy+"mixed")
+		time.Sleep(time.Minute)
+		h.ConnectAsync().Send("A 30 0 mixed")
+		time.Sleep(time.Second)
+		h.ConnectAsync().Send("A 30 0 order", "A 30 0 order")
+		time.Sleep(time.Second)
+
+		describe := func(locks []replication.Lock) (text string) {
+			for _, l := range locks {
+				text += fmt.Sprintf("%s %d %s; ", l.Key, l.Waiters, l.Waited)
+			}
+			return text
+		}
+		longest, crowded := h.Node.Contended(5)
+		if got, want := describe(longest)+describe(crowded), "mixed 1 2s; order 2 1s; order 2 1s; mixed 1 2s; "; got != want {
+			t.Errorf("got the rankings %q, want %q", got, want)
+		}
+		if lock, queue, _ := h.Node.Lock("mixed"); lock.Waiters != 3 || len(queue) != 3 {
+			t.Errorf("got %d waiters and a queue of %d, want the candidates in both", lock.Waiters, len(queue))
+		}
+
+		holder.Send(resign)
+		if s := h.Node.Stats(); s.Contended != 2 || s.Waiting != 6 || s.Granted != 4 || s.Waits.Sum != 0 {
+			t.Errorf("got %d contended keys, %d waiters, and %d grants after %v s; want 2, 6, and 4 after 0 s", s.Contended, s.Waiting, s.Granted, s.Waits.Sum)
+		}
+	})
+}
+
 func TestInspectionShowsHoldersAndWaiters(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {

@@ -25,7 +25,8 @@ type Stats struct {
 	Overflows uint64
 
 	// Held, Waiting and Contended count the held keys, the waiters, and the keys with waiters.
-	// LongestWait is the age of the oldest waiter that is no election's candidate. A standby describes its copy.
+	// LongestWait is the age of the oldest waiter. The last two leave out the candidates of elections and
+	// spreads. A standby describes its copy.
 	Held, Waiting, Contended int
 	LongestWait              time.Duration
 	// Holders counts the holders of all keys. Each one counts against the limit on keys.

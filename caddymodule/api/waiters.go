@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"net/http"
+	"slices"
 
 	"go.uber.org/zap"
 
@@ -22,18 +23,22 @@ type waiterNode interface {
 
 var _ waiterNode = (*replication.Node)(nil)
 
-// firstWaiter returns the first waiter for a key that the operator may see, or nil.
+// firstWaiter returns the first waiter that is no candidate, or nil. The operator may see the key.
 func (v *view) firstWaiter(key string) *adminapi.Waiter {
+	contends := func(w replication.Waiter) bool { return !campaign.IsCandidate(w.Left) }
 	var queue []replication.Waiter
 	if node, ok := v.node.(waiterNode); ok {
 		_, queue = node.Queue(key, 1)
-	} else {
+	}
+	if !slices.ContainsFunc(queue, contends) {
 		_, queue, _ = v.node.Lock(key)
 	}
-	if len(queue) == 0 {
+
+	i := slices.IndexFunc(queue, contends)
+	if i < 0 {
 		return nil
 	}
-	return new(v.waiterOf(&queue[0]))
+	return new(v.waiterOf(&queue[i]))
 }
 
 func (v *view) waitersOf(list []replication.Waiter) []adminapi.Waiter {

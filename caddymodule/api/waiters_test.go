@@ -7,6 +7,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/campaign"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
@@ -39,6 +40,19 @@ func TestWaiterIsRemovedByItsIDAndOnlyWithTheRight(t *testing.T) {
 	s.actAsOperator()
 	s.wantError(http.MethodDelete, route+detail.Queue[0].ID, http.StatusForbidden,
 		`operator 'anna' may not remove a waiter for the key "own/k"; to allow it, add 'allow force_release' for this key to the operator's block in access`)
+}
+
+func TestContendedKeyNamesItsFirstWaiterThatIsNoCandidate(t *testing.T) {
+	s := newServer(t)
+	s.acquire("k")
+	s.addWaiter("k", client.WithWait(campaign.Wait))
+	s.addWaiter("k")
+
+	var contended adminapi.Contended
+	s.request(http.MethodGet, "/lock/contended", &contended)
+	if got := contended.Longest; len(got) != 1 || got[0].Waiters != 1 || got[0].First == nil || got[0].First.Place != 2 {
+		t.Errorf("got %+v, want one waiter, in the second place", got)
+	}
 }
 
 func TestRemovingAPoolsWaiterNeedsTheRightOnEveryMember(t *testing.T) {

@@ -47,7 +47,7 @@ type Lock struct {
 	Waiters int `json:"waiters"`
 	// LongestWait is the age of the oldest current waiter.
 	LongestWait Seconds `json:"longest_wait"`
-	// First is the waiter at the front of the queue, and FirstWaiter its client. They are set only in [Contended].
+	// First is the first waiter that is no candidate, and FirstWaiter its client. They are set only in [Contended].
 	First       *Waiter `json:"first,omitempty"`
 	FirstWaiter *Owner  `json:"first_waiter,omitempty"`
 	// Holders is the number of holders. Earlier releases do not send it.
@@ -94,7 +94,8 @@ type Page struct {
 	After string `json:"after,omitempty"`
 }
 
-// Contended lists the most contended keys.
+// Contended lists the most contended keys. What it says of their waiters leaves out the candidates of elections
+// and spreads.
 type Contended struct {
 	Source
 	// Longest has the keys with the longest waits, and Crowded the keys with the most waiters.

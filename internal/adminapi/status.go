@@ -27,8 +27,8 @@ type Status struct {
 	// WaitingIsLeast reports whether Waiting is only a lower bound. An active node of an earlier
 	// release does not send the number to its standbys.
 	WaitingIsLeast bool `json:"waiting_is_least"`
-	// Contended counts the keys with waiters. LongestWait is the age of the oldest waiter that is no
-	// election's candidate.
+	// Contended counts the keys with waiters. LongestWait is the age of the oldest waiter. Both leave out the
+	// candidates of elections and spreads.
 	Contended   int                `json:"contended"`
 	LongestWait Seconds            `json:"longest_wait"`
 	Connections int                `json:"connections"`
@@ -123,7 +123,7 @@ type Totals struct {
 	Expired  uint64 `json:"expired"`
 	TimedOut uint64 `json:"timed_out"`
 	Refused  uint64 `json:"refused"`
-	// Waited is the total waiting time of all granted acquires.
+	// Waited is the total waiting time of all granted acquires, except those of candidates.
 	Waited Seconds `json:"waited"`
 }
 

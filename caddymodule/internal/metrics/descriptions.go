@@ -15,7 +15,7 @@ var (
 	metricTimeouts = describe("timeouts_total", "Acquires that timed out.")
 	metricRefusals = describe("refusals_total", "Rejected requests, by error code.", "code")
 	metricConflict = describe("conflicting_grants_total", "Keys that had two holders because both sides of a partition granted them. Counted by the node that stays active.")
-	metricWaits    = describe("acquire_wait_seconds", "Time that granted acquires waited. Waits below a millisecond are not distinguished.")
+	metricWaits    = describe("acquire_wait_seconds", "Time that granted acquires waited. Waits below a millisecond are not distinguished. The waits of candidates of elections and spreads do not count.")
 	metricHolds    = describe("hold_seconds", "Time that locks were held.")
 
 	metricHeld        = describe("held_keys", "Keys held now. A shared key counts once.")

@@ -55,10 +55,25 @@ function showKeys(response, status) {
 		element("b", {}, duration(lock.longest_wait)),
 	]);
 
-	const hasMore = viewer.seesAll && status.contended > locks.length;
-	const all = hasMore ? element("a", { href: "?waiting=true#keys" }, `All ${count(status.contended, "key")} with waiters`) : "";
-	setChildren(at(".empty"), locks.length ? all : noWaitersText(response));
+	setChildren(at(".empty"), ...footnote(locks.length, response, status));
 	setChildren(at(".heading .size"), count(status.waiting, "waiter"));
+}
+
+/**
+ * footnote says what the table leaves out. Candidates are among the waiters of the heading, but have no row.
+ * @param {number} rows
+ * @param {api.Contended} response
+ * @param {api.Status} status
+ */
+function footnote(rows, response, status) {
+	const all = element("a", { href: "?waiting=true#keys" }, "All keys with waiters");
+	if (rows > 0) {
+		return viewer.seesAll && status.contended > rows ? [`These are ${rows} of ${count(status.contended, "contended key")}. `, all] : [];
+	}
+	if (status.waiting > 0 && !response.waiters_incomplete) {
+		return [`${viewer.seesAll ? "No key" : "None of your keys"} is contended. Candidates of elections and spreads do not count. `, all];
+	}
+	return [noWaitersText(response)];
 }
 
 /**

@@ -142,7 +142,7 @@ func (set *Set) List(ctx context.Context, l Listing) (locks []Lock, more bool, e
 
 // Contended returns the top keys by longest wait and by longest queue. A nil filter selects all.
 func (set *Set) Contended(limit int, filter func(key []byte) bool) (byWait, byQueue []Lock) {
-	set.visitContended(func(_ *lockcore.Table, _ lockcore.Instant, s *lockcore.Seen) {
+	set.visitContended(func(s *lockcore.Seen) {
 		if filter == nil || filter(s.Key) {
 			byWait = rank(byWait, s, limit, func(l Lock) bool { return s.Waited > l.Waited })
 			byQueue = rank(byQueue, s, limit, func(l Lock) bool { return s.Waiters > l.Waiters })
@@ -164,14 +164,12 @@ func rank(top []Lock, s *lockcore.Seen, limit int, beats func(Lock) bool) []Lock
 	return top[:min(len(top), limit)]
 }
 
-// visitContended visits every key with waiters, some of them twice.
-func (set *Set) visitContended(visit func(*lockcore.Table, lockcore.Instant, *lockcore.Seen)) {
+// visitContended visits every key with waiters other than candidates, some of them twice.
+func (set *Set) visitContended(visit func(*lockcore.Seen)) {
 	for i := range set.shards {
 		s := &set.shards[i]
 		for cursor, more := -1, true; more; more = cursor >= 0 {
-			s.read(func(t *lockcore.Table, at lockcore.Instant) {
-				cursor = t.Contended(at, cursor, func(seen *lockcore.Seen) { visit(t, at, seen) })
-			})
+			s.read(func(t *lockcore.Table, at lockcore.Instant) { cursor = t.Contended(at, cursor, visit) })
 		}
 	}
 }

@@ -3,7 +3,6 @@ package shards
 import (
 	"time"
 
-	"github.com/caddylock/caddylock/internal/campaign"
 	"github.com/caddylock/caddylock/lockcore"
 )
 
@@ -16,7 +15,8 @@ type Tally struct {
 	// atOnce counts the grants without a wait until add moves them to Waits. So an uncontended
 	// acquire and its release touch only the first fields.
 	atOnce uint64
-	// Holds measures how long keys were held, and Waits how long granted acquires waited.
+	// Holds measures how long keys were held, and Waits how long granted acquires waited. It leaves out the
+	// wait of a candidate, which lasts as long as its predecessor's term.
 	Holds, Waits Histogram
 	// TimedOut counts the acquires whose wait ended without a grant.
 	TimedOut uint64
@@ -68,7 +68,7 @@ func (t *Tally) count(e *lockcore.Effect, forced bool) {
 	case lockcore.Granted:
 		if t.Granted++; e.Age == 0 {
 			t.atOnce++
-		} else {
+		} else if !e.Planned {
 			t.Waits.observe(e.Age)
 		}
 	case lockcore.TimedOut:
@@ -121,7 +121,7 @@ type Stats struct {
 	LongestWait                       time.Duration
 }
 
-// Stats sums up the shards. It visits every key with waiters.
+// Stats sums up the shards. It visits every waiter.
 func (set *Set) Stats() (stats Stats) {
 	set.each(func(s *Shard) {
 		stats.Tally.add(&s.tally)
@@ -130,11 +130,9 @@ func (set *Set) Stats() (stats Stats) {
 		stats.Waiting += s.Table.Waiting()
 	})
 	stats.Refused = stats.Tally.refused
-	set.visitContended(func(t *lockcore.Table, at lockcore.Instant, seen *lockcore.Seen) {
+	set.visitContended(func(seen *lockcore.Seen) {
 		stats.Contended++
-		if seen.Waited > stats.LongestWait {
-			stats.LongestWait = max(stats.LongestWait, t.LongestWait(at, seen.Key, campaign.IsCandidate))
-		}
+		stats.LongestWait = max(stats.LongestWait, seen.Waited)
 	})
 	return stats
 }
