@@ -2,6 +2,7 @@ package browsertest
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -164,6 +165,39 @@ func TestReaderPagesThroughAllRecordsOfAKey(t *testing.T) {
 	p.inspectOnEveryScreen("last-page")
 	p.click("button[name=newer-records]")
 	p.await("#timeline tbody tr:first-child", "request-029")
+}
+
+func TestChosenRecordIsOnOnlyOnePage(t *testing.T) {
+	// The oldest record is chosen. With 40 records, it is also the one to spare when the second page is fetched.
+	for _, total := range []int{21, 40} {
+		t.Run(fmt.Sprint(total), func(t *testing.T) {
+			cluster, node := startOneNode(t)
+			gateway := nodetest.Dial(t, node.Addr)
+			var tokens []string
+			for i := range total { // The holds overlap, so all are in view on a machine of any speed.
+				gateway.Send(fmt.Sprintf("A+note=request-%03d 600/* 0 gateway", i))
+				tokens = append(tokens, gateway.ReceiveGrant("gateway"))
+			}
+			time.Sleep(2 * time.Millisecond)
+			for _, token := range tokens {
+				gateway.Release(token, "gateway")
+			}
+
+			p := openRecord(t, cluster.urls[node], "request-000", desktop)
+			listed := p.text("#timeline tbody")
+			for page := 2; page <= (total+19)/20; page++ {
+				p.click("button[name=older-records]")
+				p.await("#timeline nav", fmt.Sprint("page ", page))
+				listed += p.text("#timeline tbody")
+			}
+			p.awaitTrue(`document.querySelector("button[name=older-records]").ariaDisabled === "true"`)
+			for i := range total {
+				if note := fmt.Sprintf("request-%03d", i); strings.Count(listed, note) != 1 {
+					t.Errorf("%s is listed %d times, want once", note, strings.Count(listed, note))
+				}
+			}
+		})
+	}
 }
 
 func TestEarlierLeapsOverAnIdleStretch(t *testing.T) {

@@ -62,19 +62,27 @@ export function showTable(encodedKey, records, [start, end], isPartial) {
 	}
 	const inView = records.filter((record) => Date.parse(record.until) >= start && Date.parse(record.from) <= end);
 	query = focus ? `key=${encodedKey}&${overlapping([start, end])}` : `key=${encodedKey}`;
-	pages = [{ records: inView.slice(0, pageLength), more: inView.length > pageLength || (isPartial && inView.length > 0) }];
 
 	// The chosen record comes first, so that it and the chart are in view together.
 	const chosen = inView.find(isChosen);
-	showPage(chosen ? [chosen, ...pages[0].records.filter((record) => record !== chosen)] : pages[0].records);
+	pages = [pageOf(chosen ? [chosen, ...inView.filter((record) => record !== chosen)] : inView, isPartial && inView.length > 0)];
+	showPage();
 	if (chosen && !isRevealed) {
 		isRevealed = true;
 		body.children[0].scrollIntoView({ block: "nearest" });
 	}
 }
 
-function showPage(records = pages[pages.length - 1].records) {
-	const { more } = pages[pages.length - 1];
+/**
+ * pageOf returns the first records of a list. more reports whether the server has still older ones.
+ * @param {api.Record[]} records
+ * @param {boolean} more
+ * @returns {Page}
+ */
+const pageOf = (records, more) => ({ records: records.slice(0, pageLength), more: more || records.length > pageLength });
+
+function showPage() {
+	const { records, more } = pages[pages.length - 1];
 	showRows(body, records, recordID, (record) => [whenCell(record), whatCell(record), whoCell(record), whyCell(record)]);
 	for (const [index, record] of records.entries()) {
 		body.children[index].classList.toggle("chosen", isChosen(record));
@@ -104,9 +112,11 @@ older.addEventListener("click", async () => {
 	}
 	const turn = ++turns;
 	try {
-		const page = await requestHistory("history", `${query}&limit=${pageLength}&before=${recordID(last)}`);
+		// The chosen record may come again in its own place. With one record to spare, the page is full anyway.
+		const { records, more } = await requestHistory("history", `${query}&limit=${pageLength + 1}&before=${recordID(last)}`);
+		const firstID = recordID(earlier[0].records[0]);
 		if (turn === turns) {
-			turnTo([...earlier, page]);
+			turnTo([...earlier, pageOf(records.filter((record) => recordID(record) !== firstID), more)]);
 		}
 	} catch (error) {
 		setChildren(at(".page"), `Could not turn the page: ${failureOf(error).message}.`);
