@@ -92,7 +92,7 @@ func (v *view) ownHistory(q replication.HistoryQuery) (*adminapi.History, error)
 			row.Wait = v.waitOf(wait)
 		}
 		row.Repeats, row.OtherKeys, row.OtherNotes = repeats.Count, repeats.OtherKeys, repeats.OtherNotes
-		row.RepeatsSince = timeOf(repeats.Since)
+		row.OtherClients, row.RepeatsSince = repeats.OtherClients, timeOf(repeats.Since)
 		response.Records[i] = row
 	}
 	return &response, nil

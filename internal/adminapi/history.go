@@ -150,10 +150,12 @@ type Record struct {
 	// own because they came too fast.
 	Similar int `json:"similar,omitempty"`
 	// Repeats counts the older records that were folded into this one. RepeatsSince is the end of the
-	// oldest. OtherKeys and OtherNotes are the numbers of further keys and notes among them.
+	// oldest. OtherKeys, OtherClients and OtherNotes are the numbers of further keys, clients and notes among them.
+	// Clients with the same identity, name and machine count as one.
 	Repeats      int       `json:"repeats,omitempty"`
 	RepeatsSince time.Time `json:"repeats_since,omitzero"`
 	OtherKeys    int       `json:"other_keys,omitempty"`
+	OtherClients int       `json:"other_clients,omitempty"`
 	OtherNotes   int       `json:"other_notes,omitempty"`
 	// Waiters is the length of the queue when a lease expired.
 	Waiters int `json:"waiters,omitempty"`

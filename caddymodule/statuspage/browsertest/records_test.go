@@ -157,3 +157,14 @@ func TestTimelineShowsANoteAsTextAlthoughNobodyWaited(t *testing.T) {
 	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]]+"#key=staging", desktop)
 	p.await("#timeline tbody", "released", "Note: <b>demo")
 }
+
+func TestFoldedRowCountsItsOtherClients(t *testing.T) {
+	cluster, node := startOneNode(t)
+	for _, name := range []string{"ana-deploy", "bob-deploy", "carol-deploy"} {
+		callAs(t, node, name, "A 0.05 0 prod")
+	}
+
+	p := open(t, startBrowser(t), cluster.urls[node]+"#history", desktop)
+	p.await("#history tbody", "expired", "3 times", "carol-deploy", "and 2 other clients")
+	p.inspectOnEveryScreen("other-clients")
+}

@@ -57,6 +57,13 @@ async function refresh() {
 	}
 }
 
+/**
+ * othersNote keeps a folded row's client or note from standing for those of the other records.
+ * @param {number | undefined} others
+ * @param {string} noun
+ */
+const othersNote = (others, noun) => others ? element("small", { className: "aside" }, `and ${count(others, noun)}`) : "";
+
 /** @param {api.History} response */
 function show(response) {
 	const { records, more } = response;
@@ -65,7 +72,7 @@ function show(response) {
 		whenCell(record),
 		[keyLink(record, spanOf(record)), record.other_keys ? element("small", {}, `and ${count(record.other_keys, "other key")}`) : ""],
 		[...whatCell(record), " ", repeatsNote(record)],
-		[...whoCell(record), record.other_notes ? element("small", { className: "aside" }, `and ${count(record.other_notes, "other note")}`) : ""],
+		[...whoCell(record), othersNote(record.other_clients, "other client"), othersNote(record.other_notes, "other note")],
 		whyCell(record),
 	]);
 	at(".empty").textContent = records.length || !response.known_since ? "" : emptyText(response);

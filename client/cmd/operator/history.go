@@ -295,17 +295,23 @@ func repeatsRow(r *adminapi.Record) []cell {
 	return cells("", "", "  repeats", "", fmt.Sprintf("%d since %s", r.Repeats, localTime(r.RepeatsSince)), foldedOthers(r))
 }
 
-// foldedOthers says how many other keys and notes a folded record stands for, or returns "".
+// foldedOthers says how many other keys, clients and notes a folded record stands for, or returns "".
 func foldedOthers(r *adminapi.Record) string {
 	var others []string
 	if r.OtherKeys > 0 {
 		others = append(others, cli.Count(r.OtherKeys, "other key", "other keys"))
+	}
+	if r.OtherClients > 0 {
+		others = append(others, cli.Count(r.OtherClients, "other client", "other clients"))
 	}
 	if r.OtherNotes > 0 {
 		others = append(others, cli.Count(r.OtherNotes, "other note", "other notes"))
 	}
 	if others == nil {
 		return ""
+	}
+	if last := len(others) - 1; last > 1 {
+		others = []string{strings.Join(others[:last], ", "), others[last]}
 	}
 	return "with " + strings.Join(others, " and ")
 }

@@ -197,6 +197,14 @@ func TestNoteOfARowDoesNotStandForOtherClients(t *testing.T) {
 	}
 }
 
+func TestFoldedRowDoesNotBlameOneClientForTheOthers(t *testing.T) {
+	t.Parallel()
+	records := []adminapi.Record{{Event: "expired", Who: adminapi.Owner{ClientName: "carol-deploy"}, Repeats: 2, OtherClients: 2}}
+	for _, text := range []string{new(screen).table(recordRows(records)...), (&screen{width: 200}).story("", records)} {
+		wantParts(t, text, "carol-deploy", "with 2 other clients")
+	}
+}
+
 func TestWaiterThatAnOutageDroppedDidNotGiveUp(t *testing.T) {
 	t.Parallel()
 	records := []adminapi.Record{{Event: "wait", Outcome: "cancelled", Cause: adminapi.PartOutage}}

@@ -18,8 +18,9 @@ type Repeats struct {
 	// Count is their number, and Since the end of the oldest.
 	Count int
 	Since time.Time
-	// OtherKeys counts their keys, and OtherNotes their notes, apart from the record's own.
-	OtherKeys, OtherNotes int
+	// OtherKeys, OtherClients and OtherNotes count their keys, clients and notes, apart from the record's own.
+	// Each run of a command has a new ID, so clients with the same identity, name and machine count as one.
+	OtherKeys, OtherClients, OtherNotes int
 }
 
 // isRoutine reports whether a record is the result of everything working as it should.
@@ -77,6 +78,12 @@ type foldedNote struct {
 	note string
 }
 
+// foldedClient is a client among the records that a row stands for.
+type foldedClient struct {
+	row    *Record
+	client caller
+}
+
 func sortOf(r *Record) likeness {
 	sort := likeness{kind: r.Kind, outcome: r.Outcome, limit: r.Limit, noted: r.Who.Note != "", cause: r.Cause, routine: r.isRoutine()}
 	if r.Kind <= Cancelled || r.Kind == Released { // A wait of an hour must not hide among waits of seconds.
@@ -129,6 +136,7 @@ func fold(records []*Record, maxNotes int, busy map[program]bool) (rows []*Recor
 	rowOfNote := make(map[notedLikeness]*Record)
 	rowsOfSort := make(map[likeness][]*Record)
 	counted := make(map[foldedNote]bool)
+	countedClients := make(map[foldedClient]bool)
 
 	for _, r := range records {
 		if r.standsAlone() {
@@ -170,6 +178,13 @@ func fold(records []*Record, maxNotes int, busy map[program]bool) (rows []*Recor
 		if other := (foldedNote{row, r.Who.Note}); other.note != row.Who.Note && !counted[other] {
 			counted[other] = true
 			sum.OtherNotes++
+		}
+		if !isSameCaller(&r.Who, &row.Who) {
+			other := foldedClient{row, callerOf(&r.Who)}
+			if !countedClients[other] {
+				countedClients[other] = true
+				sum.OtherClients++
+			}
 		}
 		repeats[row] = sum
 	}

@@ -39,6 +39,20 @@ func TestRoutineRunsOfManyKeysDoNotHideAFailure(t *testing.T) {
 	})
 }
 
+func TestFoldedRowCountsItsOtherClients(t *testing.T) {
+	onStage(t, func(s stage) {
+		for i, name := range []string{"carol.web1", "ann.web1", "ann.web1", "ann.web2", "bob.web1", "carol.web1"} {
+			s.ConnectAsync().Send(fmt.Sprintf("H %s.%022d 1", name, i), "A 1 0 prod").Take()
+			pass(10 * time.Second)
+		}
+
+		page := s.Node.History(replication.HistoryQuery{Fold: true, Limit: 9})
+		if got := page.Repeats[page.Records[0]]; len(page.Records) != 1 || got.Count != 5 || got.OtherClients != 3 {
+			s.t.Errorf("got %d rows, the first with %+v; want one with 5 repeats and 3 other clients", len(page.Records), got)
+		}
+	})
+}
+
 func TestExclusiveAndSharedWaitsDoNotFoldTogether(t *testing.T) {
 	onStage(t, func(s stage) {
 		s.client("ann").Send("A 600 0 k").Take()
