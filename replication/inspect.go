@@ -5,8 +5,11 @@ import (
 	"context"
 	"iter"
 	"slices"
+	"time"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/service"
+	"github.com/caddylock/caddylock/replication/internal/session"
 )
 
 // Options returns the current options.
@@ -28,6 +31,26 @@ func (n *Node) Queue(key string, limit int) (Lock, []Waiter) { return n.shards.Q
 // Holders returns up to limit holders of a key whose tokens are greater than after.
 func (n *Node) Holders(key string, after uint64, limit int) HolderPage {
 	return n.shards.Holders(key, after, limit)
+}
+
+// Absence says for how long a client has had no connection to the active node.
+type Absence struct {
+	For time.Duration
+	// IsLeast reports whether For is only a lower bound. A node forgets a client after a minute, and does not
+	// know who was connected to its predecessor.
+	IsLeast bool
+}
+
+// AbsenceOf returns nil if a holder's client is connected, or if the node cannot know, because it does not serve
+// or the client has no ID.
+func (n *Node) AbsenceOf(holder *lockcore.Owner) *Absence {
+	d, away := n.sessions.Absence(holder)
+	if !away || !n.Serving() {
+		return nil
+	}
+
+	known := min(session.ClientRetention, n.env.Now().Since(lockcore.Instant(n.servingSince.Load())))
+	return &Absence{For: min(d, known), IsLeast: d >= known}
 }
 
 // Locks returns a page of the keys that are held or waited for, and reports whether more follow. It

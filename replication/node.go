@@ -63,6 +63,8 @@ type Node struct {
 	// answerer is Settings.Answer.
 	answerer atomic.Pointer[Answerer]
 
+	// servingSince is the instant at which the node last began to decide.
+	servingSince atomic.Int64
 	// started reports whether Start has restored the saved state.
 	started atomic.Bool
 	// loading reports whether it does so in the background.
@@ -113,6 +115,9 @@ func NewNodeIn(w World) *Node {
 	n.trail.OnFull = n.history.NoteAuditFull
 	n.state.OnLapse = n.history.NotePause
 	n.state.OnSet = func(status service.Status) {
+		if status.Mode == service.Deciding {
+			n.servingSince.Store(int64(e.Now()))
+		}
 		n.history.NoteStatus(status)
 		n.relaysOut.Follow(status)
 	}

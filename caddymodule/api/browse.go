@@ -53,7 +53,7 @@ func serveBrowse(v *view, w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return nil // The client is gone.
 	}
-	page := Directory{Source: source(v.node), Entries: entriesOf(found.Entries), Total: found.Total, More: found.More}
+	page := Directory{Source: source(v.node), Entries: v.entriesOf(found.Entries), Total: found.Total, More: found.More}
 	for _, entry := range page.Entries {
 		if entry.Lock != nil && l.Holder != nil {
 			v.addMatches(entry.Lock, l.Holder)
@@ -65,11 +65,11 @@ func serveBrowse(v *view, w http.ResponseWriter, r *http.Request) error {
 	return writeJSON(w, page)
 }
 
-func entriesOf(list []replication.DirectoryEntry) []DirectoryEntry {
+func (v *view) entriesOf(list []replication.DirectoryEntry) []DirectoryEntry {
 	entries := make([]DirectoryEntry, len(list))
 	for i, e := range list {
 		if e.Keys == 1 {
-			entries[i].Lock = new(lockOf(&e.Lock))
+			entries[i].Lock = new(v.lockOf(&e.Lock))
 		} else {
 			entries[i].Group = &Group{Key: adminapi.KeyOf(e.Name), Keys: e.Keys, Waiters: e.Waiters}
 		}

@@ -52,7 +52,7 @@ func (h *Handler) releaseOne(v *view, w http.ResponseWriter, key string, token u
 		return err
 	}
 	h.logForced(&lock, 1, by)
-	return writeJSON(w, lockOf(&lock))
+	return writeJSON(w, v.lockOf(&lock))
 }
 
 // releaseThrough logs only the last lock and the count, because a key can have very many holders.

@@ -40,11 +40,11 @@ func (v *view) addHolds(lock *adminapi.Lock, after uint64, limit int) {
 	}
 	page := v.holders(lock.Raw(), after, limit)
 	if page.Newest.Token != 0 {
-		lock.Hold, lock.Holders = lockOf(&page.Newest).Hold, page.Newest.Holders
+		lock.Hold, lock.Holders = v.lockOf(&page.Newest).Hold, page.Newest.Holders
 	}
 	lock.HoldList = &adminapi.HoldList{Holds: make([]adminapi.Hold, len(page.Locks)), MoreHolds: page.More}
 	for i := range page.Locks {
-		lock.Holds[i] = *lockOf(&page.Locks[i]).Hold
+		lock.Holds[i] = *v.lockOf(&page.Locks[i]).Hold
 	}
 }
 
@@ -67,7 +67,7 @@ func (v *view) addMatches(lock *adminapi.Lock, search replication.OwnerFilter) {
 				lock.MoreHolds = true
 				return
 			}
-			lock.Holds = append(lock.Holds, *lockOf(held).Hold)
+			lock.Holds = append(lock.Holds, *v.lockOf(held).Hold)
 		}
 		more = page.More
 	}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -15,7 +16,9 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
+	"github.com/caddylock/caddylock/test/testnode"
 )
 
 // share adds n holders to the key "doc" and returns their tokens.
@@ -165,5 +168,27 @@ func TestKeptLockEndsAsReleaseDespiteWaiters(t *testing.T) {
 	}
 	if lines := s.nodeLog.FilterField(zap.String("event", "lease-expired")); lines.Len() > 0 {
 		t.Errorf("got the log lines %v", lines.All())
+	}
+}
+
+func TestEveryListSaysThatAHolderIsDisconnected(t *testing.T) {
+	s := newServer(t)
+	s.acquire("shard/1")
+	dead := nodetest.Dial(t, testnode.Listen(t, s.node))
+	dead.Call("H dead.web1.7Qe2mVtKx0Yp4LrWc9sNda 1")
+	dead.Call("L 1 shard/0\nL 1 shard/1\nA#1 600 0 -")
+	dead.HangUp()
+	poll.Until(t, "the holder is disconnected", func() bool {
+		var detail adminapi.Detail
+		s.request(http.MethodGet, "/lock/keys/shard/0", &detail)
+		return detail.Disconnected != nil && !detail.Disconnected.IsLeast
+	})
+
+	for _, route := range []string{"keys", "browse", "pools"} {
+		var body json.RawMessage
+		s.request(http.MethodGet, "/lock/"+route, &body)
+		if strings.Count(string(body), `"token"`) != 2 || strings.Count(string(body), `"disconnected"`) != 1 {
+			t.Errorf("%s: got %s, want two holders, one of them disconnected", route, body)
+		}
 	}
 }

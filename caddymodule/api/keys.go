@@ -36,7 +36,7 @@ func serveKeys(v *view, w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return nil // The client is gone.
 	}
-	page := adminapi.Page{Source: source(v.node), Keys: locksOf(locks)}
+	page := adminapi.Page{Source: source(v.node), Keys: v.locksOf(locks)}
 	if len(locks) == 0 {
 		page.Warning = typo.InPrefix(l.Prefix)
 	}
@@ -90,7 +90,7 @@ func serveContended(v *view, w http.ResponseWriter, r *http.Request) error {
 
 // withFirstWaiters converts locks, and names the first waiter of each that still has one.
 func (v *view) withFirstWaiters(list []replication.Lock) []adminapi.Lock {
-	locks := locksOf(list)
+	locks := v.locksOf(list)
 	for i := range list {
 		if first := v.firstWaiter(list[i].Key); first != nil {
 			locks[i].First = first
@@ -118,7 +118,7 @@ func serveKey(v *view, w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	detail := adminapi.Detail{
-		Source: source(v.node), Lock: lockOf(&lock), Queue: fitting(v.waitersOf(queue), maxOrdinaryLimit),
+		Source: source(v.node), Lock: v.lockOf(&lock), Queue: fitting(v.waitersOf(queue), maxOrdinaryLimit),
 		MayForceRelease: v.mayForceRelease(key), MayRemoveWaiters: v.mayRemoveWaiters(key),
 	}
 	v.addHolds(&detail.Lock, after, limit)

@@ -136,7 +136,7 @@ func (v *view) poolOf(p *replication.Pool) adminapi.Pool {
 			member.Failures = &adminapi.Failures{Failed: f.Failed, Runs: f.Runs, Last: timeOf(f.Last), ExitCode: f.Outcome.ExitCode()}
 		}
 		for i := range m.Oldest {
-			member.Holders = append(member.Holders, *lockOf(&m.Oldest[i]).Hold)
+			member.Holders = append(member.Holders, *v.lockOf(&m.Oldest[i]).Hold)
 		}
 
 		pool.Members = append(pool.Members, member)

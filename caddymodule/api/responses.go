@@ -26,22 +26,39 @@ func sourceOf(s *replication.Status) adminapi.Source {
 
 func ownerOf(o lockcore.Owner) adminapi.Owner { return past.OwnerOf(o) }
 
-func lockOf(l *replication.Lock) adminapi.Lock {
+// absenceNode is a [Node] that knows which holders are disconnected.
+type absenceNode interface {
+	AbsenceOf(holder *lockcore.Owner) *replication.Absence
+}
+
+var _ absenceNode = (*replication.Node)(nil)
+
+func (v *view) absenceOf(holder *lockcore.Owner) *adminapi.Absence {
+	if node, ok := v.node.(absenceNode); ok {
+		if a := node.AbsenceOf(holder); a != nil {
+			return &adminapi.Absence{For: adminapi.Seconds(a.For), IsLeast: a.IsLeast}
+		}
+	}
+	return nil
+}
+
+func (v *view) lockOf(l *replication.Lock) adminapi.Lock {
 	lock := adminapi.Lock{Key: adminapi.KeyOf(l.Key), Waiters: l.Waiters, LongestWait: adminapi.Seconds(l.Waited), Holders: l.Holders}
 	if l.Token != 0 {
 		lock.Hold = &adminapi.Hold{
 			Token: l.Token, Holder: ownerOf(l.Holder), Sharing: sharingOf(l.Limit),
 			Lease: adminapi.Seconds(l.Lease), LeaseLeft: adminapi.Seconds(l.Left), HeldFor: adminapi.Seconds(l.Age),
 			GrantedAt: time.Now().Add(-l.Age).UTC().Truncate(time.Millisecond), Finished: l.Final,
+			Disconnected: v.absenceOf(&l.Holder),
 		}
 	}
 	return lock
 }
 
-func locksOf(list []replication.Lock) []adminapi.Lock {
+func (v *view) locksOf(list []replication.Lock) []adminapi.Lock {
 	locks := make([]adminapi.Lock, len(list))
 	for i := range list {
-		locks[i] = lockOf(&list[i])
+		locks[i] = v.lockOf(&list[i])
 	}
 	return locks
 }

@@ -68,7 +68,18 @@ type Hold struct {
 	GrantedAt time.Time `json:"granted_at"`
 	// Finished reports whether the holder is done, and the lock only waits out its at-least time.
 	Finished bool `json:"finished,omitempty"`
+	// Disconnected is set if the holder's client has no connection to the active node. That is normal for a
+	// reservation, and the lock stays valid. A standby's own copy never has it, and nor does a client without an ID.
+	Disconnected *Absence `json:"disconnected,omitempty"`
 	Sharing
+}
+
+// Absence says for how long a client has had no connection.
+type Absence struct {
+	For Seconds `json:"for"`
+	// IsLeast reports whether For is only a lower bound. The node remembers one minute, and nothing from before it
+	// became active.
+	IsLeast bool `json:"is_least,omitempty"`
 }
 
 // Detail is a key with its queue.

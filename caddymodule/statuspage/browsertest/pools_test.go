@@ -207,3 +207,50 @@ func TestPageSaysThatTheListOfPoolsIsCut(t *testing.T) {
 	p.await("#key .state", "This key is free.", "cut after 1 pool,")
 	p.inspectOnEveryScreen("unlisted-member")
 }
+
+func TestPageSaysWhichHoldersAreDisconnected(t *testing.T) {
+	cluster, node := startOneNode(t)
+	const anyShard = "L 1 shard/0\nL 1 shard/1\nL 1 shard/2\nA#1 3600 0 -"
+	callAs(t, node, "healthy", anyShard)
+	dead := callAs(t, node, "dead", anyShard+"\n"+strings.Replace(anyShard, "#1", "#2", 1))
+
+	p := open(t, startBrowser(t), cluster.urls[node], desktop)
+	p.await("#pools", "3 of 3 in use")
+	if text := p.text("body"); strings.Contains(text, "disconnected") {
+		t.Errorf("got %q while all holders are connected", text)
+	}
+
+	dead.HangUp()
+	p.await("#pools", "3 of 3 in use, 2 holders disconnected")
+	p.await("#held tbody", "disconnected for")
+	p.await("#verdict[data-level=good]", "Healthy")
+	p.inspectOnEveryScreen("disconnected-overview")
+
+	p.click("#pools a")
+	p.await("#members tbody", "“dead", "disconnected for", "of its lease left")
+	p.inspectOnEveryScreen("disconnected-pool")
+	if text := p.text("#members tbody"); strings.Count(text, "disconnected") != 2 {
+		t.Errorf("got %q, want two of three holders disconnected", text)
+	}
+
+	p.click("button[name=close]")
+	p.run(`location.href = "?prefix=shard/#keys"`)
+	p.await("#keys tbody", "“dead", "disconnected for")
+	p.inspectOnEveryScreen("disconnected-keys")
+	p.run(`[...document.querySelectorAll("#keys tbody tr")].find((row) => row.innerText.includes("dead")).querySelector("a").click()`)
+	p.await("#key .holder", "“dead", "disconnected for")
+}
+
+func TestCandidatesAreInAQueueButNoContention(t *testing.T) {
+	cluster, node := startOneNode(t)
+	callAs(t, node, "leader", "A 600 0 scheduler")
+	callAs(t, node, "standby", "A#1 600 315360000 scheduler")
+
+	p := open(t, startBrowser(t), cluster.urls[node], desktop)
+	p.await("#longest", "1 waiter", "No key is contended. Candidates of elections and spreads do not count.")
+	p.inspectOnEveryScreen("only-candidates")
+	callAs(t, node, "migration", "A#1 600 600 scheduler")
+	p.await("#longest tbody td:first-child", "“migration")
+	p.click("#longest tbody a")
+	p.await("#queue", "“standby", "“migration")
+}

@@ -1,4 +1,4 @@
-import { badge, element, prose, visible } from "./format.js";
+import { badge, duration, element, prose, visible } from "./format.js";
 
 const inside = "inside Caddy";
 
@@ -33,6 +33,20 @@ export function client({ identity, address, client: id, client_name: name }, { i
 export function noteOf(owner) {
 	const note = owner?.note;
 	return note ? [element("small", { className: "aside reason", title: "The client's own note" }, "Note: ", prose(note))] : [];
+}
+
+/**
+ * absenceOf says on a line of its own for how long a holder has been disconnected. That is no warning, because
+ * a reservation has no connection either. Of several holders it describes the newest.
+ * @param {Partial<api.Hold> & Pick<api.Lock, "holders">} lock
+ * @param {string} [more] continues the line
+ */
+export function absenceOf({ disconnected, holders = 1 }, more = "") {
+	if (!disconnected) {
+		return [];
+	}
+	const length = `${disconnected.is_least ? "at least " : ""}${duration(disconnected.for)}`;
+	return [element("small", { className: "aside" }, element("b", {}, holders > 1 ? "newest disconnected" : "disconnected"), ` for ${length}${more}`)];
 }
 
 /** @param {api.Sharing} sharing */

@@ -1,5 +1,5 @@
 import { releaseOf, releaseOfAll, removalOf } from "./actions.js";
-import { hasSeveralHolders, heldBy, noteOf } from "./clients.js";
+import { absenceOf, hasSeveralHolders, heldBy, noteOf } from "./clients.js";
 import { closest, findAs, within } from "./dom.js";
 import { duration, element, keyText, visibleKey } from "./format.js";
 import { holdersQuery, resetHolders, rewindHolders, showHolders, watchHolders } from "./holders.js";
@@ -152,7 +152,7 @@ function showReleaseButton() {
 function showFacts() {
 	at("dl").hidden = !lock?.holder || hasSeveralHolders(lock);
 	if (lock?.holder) {
-		setChildren(at(".holder"), ...heldBy(lock, { inFull: true }), ...noteOf(lock.holder));
+		setChildren(at(".holder"), ...heldBy(lock, { inFull: true }), ...absenceOf(lock), ...noteOf(lock.holder));
 		setChildren(at(".held-for"), duration(lock.held_for));
 		setChildren(at(".lease"), lock.finished ? `ends by itself in ${duration(lock.lease_left)}` : `${duration(lock.lease)}, expires in ${duration(lock.lease_left)} unless renewed`);
 		setChildren(at(".token"), lock.token);

@@ -1,4 +1,4 @@
-import { noteOf } from "./clients.js";
+import { absenceOf, noteOf } from "./clients.js";
 import { find, within } from "./dom.js";
 import { count, duration, element, viewer } from "./format.js";
 import { keyLink } from "./links.js";
@@ -46,7 +46,7 @@ function show({ keys, more }) {
 	const ordered = [...oldest.filter(isReserved), ...oldest.filter((lock) => !isReserved(lock))];
 	showRows(at("tbody"), ordered.slice(0, maxRows), encodeKey, (lock) => [
 		keyLink(lock),
-		[...holderOrPool(lock), ...noteOf(lock.holder), ...reservedUntil(lock)],
+		[...holderOrPool(lock), ...absenceOf(lock), ...noteOf(lock.holder), ...reservedUntil(lock)],
 		lock.holder ? duration(lock.held_for) : "–",
 	]);
 

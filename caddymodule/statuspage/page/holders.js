@@ -1,4 +1,4 @@
-import { heldBy, kindBadge, noteOf } from "./clients.js";
+import { absenceOf, heldBy, kindBadge, noteOf } from "./clients.js";
 import { find } from "./dom.js";
 import { count, duration, element } from "./format.js";
 import { rowButton, showRows, watchRowButtons } from "./rows.js";
@@ -30,7 +30,7 @@ export const holdersQuery = () => `limit=${pageLength}&after=${cursors.at(-1) ??
 export function showHolders(lock, mayRelease) {
 	holds = lock?.holds ?? [];
 	showRows(find("tbody", area), holds, (hold) => hold.token, (hold) => [
-		[...heldBy(hold, { inFull: true }), ...noteOf(hold.holder), element("div", { className: "client" }, `token ${hold.token}`)],
+		[...heldBy(hold, { inFull: true }), ...absenceOf(hold), ...noteOf(hold.holder), element("div", { className: "client" }, `token ${hold.token}`)],
 		duration(hold.held_for),
 		duration(hold.lease_left),
 		mayRelease ? rowButton("Force-release…", "token", hold.token) : [],

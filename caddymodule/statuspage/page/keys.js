@@ -1,4 +1,4 @@
-import { client, kindBadge, noteOf } from "./clients.js";
+import { absenceOf, client, kindBadge, noteOf } from "./clients.js";
 import { find } from "./dom.js";
 import { clock, count, duration, element, noWaitersText, number, viewer, visibleKey } from "./format.js";
 import { keyLink } from "./links.js";
@@ -61,10 +61,10 @@ function lockCells(lock) {
 	return [
 		keyLink(lock),
 		match ? [
-			...client(match.holder), ...kindBadge(lock, lock.holders), ...noteOf(match.holder),
-			...others.map(({ holder }) => element("div", {}, ...client(holder), ...noteOf(holder))),
+			...client(match.holder), ...kindBadge(lock, lock.holders), ...absenceOf(match), ...noteOf(match.holder),
+			...others.map((other) => element("div", {}, ...client(other.holder), ...absenceOf(other), ...noteOf(other.holder))),
 			lock.more_holds ? element("small", { className: "aside" }, "More holders match.") : "",
-		] : [...holderOrPool(lock), ...noteOf(lock.holder)],
+		] : [...holderOrPool(lock), ...absenceOf(lock), ...noteOf(lock.holder)],
 		hold.holder ? duration(hold.held_for) : "–",
 		hold.holder ? duration(hold.lease_left) : "–",
 		number(lock.waiters),

@@ -1,4 +1,4 @@
-import { client, heldBy, isShared, noteOf } from "./clients.js";
+import { absenceOf, client, heldBy, isShared, noteOf } from "./clients.js";
 import { find } from "./dom.js";
 import { badge, count, duration, element, number, timestamp, viewer, visibleKey } from "./format.js";
 import { keyLink } from "./links.js";
@@ -37,8 +37,19 @@ export const looksLikePool = (key) => /\{(\d+\.\.\d+|[^{}]*,[^{}]*|\d+ keys #\w+
 /** @param {api.Pool} pool */
 const inUse = ({ in_use: used, places }) => `${number(used)}${places ? ` of ${number(places)}` : ""} in use`;
 
-/** @param {api.Pool} pool */
-const usage = (pool) => inUse(pool) + (pool.waiters ? `, ${number(pool.waiters)} waiting` : "");
+/**
+ * usage sums up a pool. The server lists only the oldest holders of each member.
+ * @param {api.Pool} pool
+ */
+function usage(pool) {
+	const away = pool.members.flatMap(({ holders }) => holders).filter((hold) => hold.disconnected).length;
+	const isLeast = pool.members.some((member) => member.holder_count > member.holders.length);
+	return [
+		inUse(pool),
+		pool.waiters && `${number(pool.waiters)} waiting`,
+		away && `${isLeast ? "at least " : ""}${count(away, "holder")} disconnected`,
+	].filter(Boolean).join(", ");
+}
 
 /**
  * holderOrPool renders what a key's waiters wait behind.
@@ -112,8 +123,11 @@ function worstMembers({ members }) {
  * @param {api.PoolMember} member
  */
 function gauge(member) {
-	const holders = member.holders.length ? member.holders.flatMap(({ holder }) => ["\n", ...client(holder)]) : [" is free"];
+	const holders = member.holders.length ? member.holders.flatMap((hold) => ["\n", ...client(hold.holder), hold.disconnected ? ", disconnected" : ""]) : [" is free"];
 	const node = element("span", { title: element("span", {}, ...visibleKey(member), ...holders).textContent });
+
+	const isAway = member.holder_count > 0 && member.holders.filter((hold) => hold.disconnected).length === member.holder_count;
+	node.classList.toggle("away", isAway);
 
 	// An exclusive holder leaves no room, whatever the pool's limit.
 	const places = member.holders.every(isShared) ? Math.max(member.limit, 1) : 1;
@@ -146,7 +160,10 @@ function holdersOf({ holders, holder_count: total }) {
 		return badge("free");
 	}
 	return [
-		...holders.map((hold) => element("div", {}, ...client(hold.holder), " ", element("small", {}, `for ${duration(hold.held_for)}`), ...noteOf(hold.holder))),
+		...holders.map((hold) => element("div", {},
+			...client(hold.holder), " ", element("small", {}, `for ${duration(hold.held_for)}`),
+			...absenceOf(hold, `, with ${duration(hold.lease_left)} of its lease left`),
+			...noteOf(hold.holder))),
 		total > holders.length ? `and ${number(total - holders.length)} more` : "",
 	];
 }

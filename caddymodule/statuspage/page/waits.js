@@ -1,4 +1,4 @@
-import { client, noteOf } from "./clients.js";
+import { absenceOf, client, noteOf } from "./clients.js";
 import { find, within } from "./dom.js";
 import { count, duration, element, noWaitersText, number, viewer } from "./format.js";
 import { keyLink } from "./links.js";
@@ -91,6 +91,7 @@ function holderCell(lock) {
 	return [
 		...holderOrPool(lock), " ",
 		lock.holder && lock.holders === 1 ? element("small", {}, `for ${duration(lock.held_for)}`) : "",
+		...absenceOf(lock),
 		...noteOf(lock.holder),
 		...reservedUntil(lock),
 		...lock.first && !isExplained ? obstacle(lock.first) : [],

@@ -75,6 +75,22 @@ func leftText(h *adminapi.Hold) string {
 	return formatDuration(h.LeaseLeft)
 }
 
+// absenceText says for how long a holder has been disconnected, or returns "".
+func absenceText(h *adminapi.Hold) string {
+	if h.Disconnected == nil {
+		return ""
+	}
+	return "disconnected for " + atLeast(h.Disconnected.IsLeast) + formatDuration(h.Disconnected.For)
+}
+
+// absenceLine is the line below a table of holders for one that is disconnected, or "". label names its row.
+func absenceLine(label string, h *adminapi.Hold) string {
+	if h.Disconnected == nil {
+		return ""
+	}
+	return label + ": the holder has been " + absenceText(h) + "\n"
+}
+
 func isShared(s adminapi.Sharing) bool { return kindText(s) != adminapi.KindExclusive }
 
 // atLeast returns the prefix for a count that may be a lower bound.

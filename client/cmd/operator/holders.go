@@ -65,6 +65,7 @@ func (s *screen) holderTable(l *adminapi.Lock, limit int) string {
 		token := wire.FormatToken(h.Token)
 		rows = append(rows, clientRow(cells(token), &h.Holder, kindText(h.Sharing), formatDuration(h.HeldFor), leftText(&h)))
 		notes.WriteString(noteLine("token "+token, &h.Holder)) // All requests of a proxy have the same name.
+		notes.WriteString(absenceLine("token "+token, &h))
 	}
 	text := s.table(rows...)
 	if len(shown) < len(holds) || l.HoldList != nil && l.MoreHolds {

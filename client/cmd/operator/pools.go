@@ -16,9 +16,9 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-const poolsHelp = `Shows how full each pool is, who has which member and for how long, on which members
-jobs have failed, and who waits and why. With PREFIX, it shows the pools that have a
-member with that prefix.
+const poolsHelp = `Shows how full each pool is, who has which member and for how long, which holders are
+disconnected, on which members jobs have failed, and who waits and why. With PREFIX, it
+shows the pools that have a member with that prefix.
 
 The server stores no pools. The active node knows one from its first caller until it
 has been unused for ten minutes, or for a day after a job has failed.
@@ -231,14 +231,40 @@ func (s *screen) describePool(p *adminapi.Pool) string {
 	if p.Places == 0 {
 		use = cli.Count(p.InUse, "holder", "holders")
 	}
-	text := fmt.Sprintf("%s: %s, %d waiting\n", printable(p.Name), use, p.Waiters) + s.table(memberRows(p.Members)...)
+	text := fmt.Sprintf("%s: %s, %d waiting", printable(p.Name), use, p.Waiters)
+	absences, count, isLeast := absenceLines(p.Members)
+	if count > 0 {
+		text += ", " + atLeast(isLeast) + cli.Count(count, "holder", "holders") + " disconnected"
+	}
+	text += "\n" + s.table(memberRows(p.Members)...)
 
+	text += belowTable(absences)
 	text += belowTable(memberNotes(p.Members))
 	text += failureLines(p.Members)
 	if len(p.Queue) > 0 {
 		text += "\n" + s.queueTable(p.Queue, p.Waiters, false)
 	}
 	return text
+}
+
+// absenceLines has a line for each disconnected holder, and counts them. That is a lower bound if the server has
+// not listed all holders.
+func absenceLines(members []adminapi.PoolMember) (text string, count int, isLeast bool) {
+	for _, m := range members {
+		isLeast = isLeast || m.HolderCount > len(m.Holders)
+		for _, h := range m.Holders {
+			if h.Disconnected == nil {
+				continue
+			}
+			label := cli.QuoteKey(m.Raw())
+			if m.HolderCount > 1 {
+				label += ", " + printable(holderName(&h.Holder))
+			}
+			text += absenceLine(label, &h)
+			count++
+		}
+	}
+	return text, count, isLeast
 }
 
 // failureLines has a line for each member on which jobs have recently failed.

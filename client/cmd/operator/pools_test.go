@@ -9,8 +9,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
 // twoPoolsServer lists the pools a/{0..1} and b/{0..1}. A caller waits for the unlisted pool z/{0..1}, and
@@ -110,4 +112,26 @@ func TestStandbyWithoutAnAnswerDoesNotReportThatThereIsNoPool(t *testing.T) {
 		t.Fatalf("got %v, want the active node reported as unavailable", err)
 	}
 	wantParts(t, err.Error(), "only the active node knows")
+}
+
+func TestPoolsAndShowSayWhichHoldersAreDisconnected(t *testing.T) {
+	t.Parallel()
+	dead := adminapi.Hold{Token: 7, Disconnected: &adminapi.Absence{For: adminapi.Seconds(12 * time.Second)}}
+	reserved := adminapi.Hold{Token: 8, Disconnected: &adminapi.Absence{For: adminapi.Seconds(time.Minute), IsLeast: true}}
+	pool := adminapi.Pool{Name: "shard/{0..2}", Places: 3, InUse: 3}
+	for i, hold := range []adminapi.Hold{{}, dead, reserved} {
+		pool.Members = append(pool.Members, adminapi.PoolMember{Key: adminapi.KeyOf(fmt.Sprint("shard/", i)), HolderCount: 1, Holders: []adminapi.Hold{hold}})
+	}
+	text := new(screen).describePool(&pool)
+	wantParts(t, text, "3 of 3 in use, 0 waiting, 2 holders disconnected\n",
+		"shard/1: the holder has been disconnected for 12s\n", "shard/2: the holder has been disconnected for at least 1m")
+	if strings.Contains(text, "shard/0:") {
+		t.Errorf("got %q, want no remark on the connected holder", text)
+	}
+
+	pool.Members[0].HolderCount = 9
+	wantParts(t, new(screen).describePool(&pool), "at least 2 holders disconnected")
+
+	shared := adminapi.Lock{Holders: 2, HoldList: &adminapi.HoldList{Holds: []adminapi.Hold{dead, {Token: 9}}}}
+	wantParts(t, new(screen).holderTable(&shared, 10), "token 7: the holder has been disconnected for 12s")
 }

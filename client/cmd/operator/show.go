@@ -107,6 +107,9 @@ func describe(l *adminapi.Lock, incomplete bool) string {
 		if l.Finished {
 			text.WriteString("state     done; the lock only waits out its at-least time\n")
 		}
+		if l.Disconnected != nil {
+			fmt.Fprintf(&text, "client    %s\n", absenceText(l.Hold))
+		}
 		fmt.Fprintf(&text, "token     %d\n", l.Token)
 	}
 	if use := placesInUse(l); use != "" {

@@ -71,18 +71,28 @@ func (r *Registry) check() error {
 func (cs *clientTable) check() error {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	absent := 0
-	for _, c := range cs.byName {
-		if len(c.conns) == 0 {
-			absent++
+	_, absent := cs.count()
+	return env.CheckCount("absent clients", cs.absent.Len(), absent)
+}
+
+// count counts the clients with and without a connection. The caller holds the mutex.
+func (cs *clientTable) count() (connected, absent int) {
+	for _, namesakes := range cs.byID {
+		for _, c := range namesakes {
+			if len(c.conns) > 0 {
+				connected++
+			} else {
+				absent++
+			}
 		}
 	}
-	return env.CheckCount("absent clients", cs.absent.Len(), absent)
+	return connected, absent
 }
 
 // checkIdle verifies that no client has a connection.
 func (cs *clientTable) checkIdle() error {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	return env.CheckNone("connected clients", len(cs.byName)-cs.absent.Len())
+	connected, _ := cs.count()
+	return env.CheckNone("connected clients", connected)
 }

@@ -2,6 +2,7 @@ package session
 
 import (
 	"container/list"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,8 +24,9 @@ type clientName struct{ id, identity string }
 // clientTable tracks the numbered connections of each named client, so that a connection that its
 // client has given up is never served. The zero value is ready, and safe for concurrent use.
 type clientTable struct {
-	mu     sync.Mutex
-	byName map[clientName]*namedClient
+	mu sync.Mutex
+	// byID has one client for each identity that has used the ID. That is usually one.
+	byID map[string][]*namedClient
 	// absent has the clients without a connection, longest absent first.
 	absent list.List
 }
@@ -91,35 +93,54 @@ func (cs *clientTable) prune(now lockcore.Instant) {
 	}
 }
 
-// absence reports whether a holder's client is away, which means that it has an ID but no connection, and for
-// how long. An unknown client has been away for ClientRetention. A reload can rename a client while its locks
-// keep the old identity, so the client is also looked up under otherIdentity. The caller holds the mutex.
+// Absence reports whether a holder's client is away, which means that it has an ID but no connection, and for
+// how long. That is at most ClientRetention. Only the active node's answer means anything, because a client
+// need not connect to a standby.
+func (s *Server) Absence(holder *lockcore.Owner) (d time.Duration, away bool) {
+	s.clients.mu.Lock()
+	defer s.clients.mu.Unlock()
+	return s.clients.absence(holder, anyIdentity, s.Env.Now())
+}
+
+// anyIdentity stands for all identities. No client can have this name.
+const anyIdentity = "\x00any"
+
+// absence implements [Server.Absence]. An unknown client has been away for ClientRetention. A reload can rename
+// a client while its locks keep the old identity, so the client is also looked up under otherIdentity. The
+// caller holds the mutex.
 func (cs *clientTable) absence(holder *lockcore.Owner, otherIdentity string, now lockcore.Instant) (d time.Duration, away bool) {
 	if holder.Client == "" {
 		return 0, false
 	}
 
 	d = ClientRetention
-	for _, identity := range [...]string{holder.Identity, otherIdentity} {
-		switch c := cs.byName[clientName{holder.Client, identity}]; {
-		case c == nil:
-		case len(c.conns) > 0:
-			return 0, false
-		default:
-			d = min(d, now.Since(c.absentSince))
+	for _, c := range cs.byID[holder.Client] {
+		isHolder := c.name.identity == holder.Identity || c.name.identity == otherIdentity || otherIdentity == anyIdentity
+		if !isHolder {
+			continue
 		}
+		if len(c.conns) > 0 {
+			return 0, false
+		}
+		d = min(d, now.Since(c.absentSince))
 	}
 	return d, true
 }
 
+// lookup returns a client, and adds it if it is unknown.
 func (cs *clientTable) lookup(name clientName) *namedClient {
-	if cs.byName == nil {
-		cs.byName = make(map[clientName]*namedClient)
+	for _, c := range cs.byID[name.id] {
+		if c.name == name {
+			return c
+		}
 	}
-	if cs.byName[name] == nil {
-		cs.byName[name] = &namedClient{name: name, conns: make(map[uint64]*Conn, 1)}
+
+	if cs.byID == nil {
+		cs.byID = make(map[string][]*namedClient)
 	}
-	return cs.byName[name]
+	c := &namedClient{name: name, conns: make(map[uint64]*Conn, 1)}
+	cs.byID[name.id] = append(cs.byID[name.id], c)
+	return c
 }
 
 func (cs *clientTable) attach(c *namedClient, number uint64, conn *Conn) {
@@ -145,5 +166,9 @@ func (cs *clientTable) detach(c *namedClient, number uint64, now lockcore.Instan
 func (cs *clientTable) forgetOldest() {
 	c := cs.absent.Remove(cs.absent.Front()).(*namedClient)
 	c.inAbsent = nil
-	delete(cs.byName, c.name)
+	id := c.name.id
+	cs.byID[id] = slices.DeleteFunc(cs.byID[id], func(other *namedClient) bool { return other == c })
+	if len(cs.byID[id]) == 0 {
+		delete(cs.byID, id)
+	}
 }

@@ -48,12 +48,12 @@ func TestAbsentClientIsRememberedForAMinute(t *testing.T) {
 		t.Error("a returning client got a new record")
 	}
 	cs.prune(minute - 1)
-	if len(cs.byName) != 3 {
-		t.Errorf("got %d clients within the minute, want 3", len(cs.byName))
+	if len(cs.byID) != 3 {
+		t.Errorf("got %d clients within the minute, want 3", len(cs.byID))
 	}
 	cs.prune(minute)
-	if len(cs.byName) != 2 || cs.byName[withID("gone")] != nil {
-		t.Errorf("got %d clients after the minute, want the 2 connected ones", len(cs.byName))
+	if len(cs.byID) != 2 || cs.byID["gone"] != nil {
+		t.Errorf("got %d clients after the minute, want the 2 connected ones", len(cs.byID))
 	}
 }
 
@@ -64,10 +64,10 @@ func TestAbsentClientsAreLimited(t *testing.T) {
 		c := cs.open(withID(fmt.Sprintf("client-%09d", i)), 1, &Conn{})
 		cs.close(c, 1, lockcore.Instant(i))
 	}
-	if len(cs.byName) != maxAbsentClients || cs.absent.Len() != maxAbsentClients {
-		t.Errorf("got %d clients, %d of them absent; want the limit for both", len(cs.byName), cs.absent.Len())
+	if len(cs.byID) != maxAbsentClients || cs.absent.Len() != maxAbsentClients {
+		t.Errorf("got %d clients, %d of them absent; want the limit for both", len(cs.byID), cs.absent.Len())
 	}
-	if cs.byName[withID("client-000000999")] != nil || cs.byName[withID("client-000001000")] == nil {
+	if cs.byID["client-000000999"] != nil || cs.byID["client-000001000"] == nil {
 		t.Error("want exactly the 1000 longest-absent clients forgotten")
 	}
 }
@@ -81,7 +81,7 @@ func TestRenamedClientIsForgottenUnderBothNames(t *testing.T) {
 	}
 	cs.close(renamed, 1, 0)
 	cs.prune(lockcore.Instant(0).Add(ClientRetention))
-	if got := len(cs.byName); got != 0 {
+	if got := len(cs.byID); got != 0 {
 		t.Errorf("got %d remembered clients, want 0", got)
 	}
 }

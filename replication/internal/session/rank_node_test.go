@@ -2,6 +2,7 @@ package session_test
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -92,6 +93,43 @@ func TestCrashedReplicaAndItsRestartDoNotCountInAnyMode(t *testing.T) {
 	}
 }
 
+func TestOnlyTheActiveNodeTellsOfAHoldersAbsence(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []string{"async", "quorum"} {
+		hosttest.BubbleRun(t, mode, func(t *testing.T) {
+			nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, func(o *replication.Options) { o.Quorum = mode == "quorum" }))
+			holder := join(t, nodes[0].Caller(), "holder")
+			lock, _, _ := nodes[0].Node.Lock("group")
+			expect := func(n *hosttest.ClusterNode, want *replication.Absence) {
+				t.Helper()
+				if got := n.Node.AbsenceOf(&lock.Holder); !reflect.DeepEqual(got, want) {
+					t.Errorf("got %+v, want %+v", got, want)
+				}
+			}
+			expect(nodes[0], nil)
+
+			time.Sleep(time.Second)
+			holder.crash()
+			time.Sleep(5 * time.Second)
+			expect(nodes[0], &replication.Absence{For: 5 * time.Second})
+			expect(nodes[1], nil)
+			time.Sleep(2 * time.Minute)
+			expect(nodes[0], &replication.Absence{For: time.Minute, IsLeast: true})
+
+			// For all that the next node knows, the client was connected to its predecessor until the end.
+			killed := time.Now()
+			nodes[0].Kill()
+			hosttest.AwaitSettled(t, nodes[1], nodes[2])
+			time.Sleep(2 * time.Second)
+			if got := nodes[1].Node.AbsenceOf(&lock.Holder); got == nil || !got.IsLeast || got.For < 2*time.Second || got.For > time.Since(killed) {
+				t.Errorf("got %+v, want at least the time since the takeover", got)
+			}
+			holder.connect(nodes[1].Caller())
+			expect(nodes[1], nil)
+		})
+	}
+}
+
 func TestReplicaCountsAfterAReloadHasRenamedIt(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {
@@ -102,6 +140,9 @@ func TestReplicaCountsAfterAReloadHasRenamedIt(t *testing.T) {
 		h.Reload()
 		time.Sleep(2 * time.Minute)
 		b.Expect("K+rank="+second+" 0 who shared/group", "W+rank=2 "+first+" 2 120 - shared/group")
+		if lock, _, _ := h.Node.Lock("shared/group"); h.Node.AbsenceOf(&lock.Holder) != nil {
+			t.Error("the node tells operators that a renamed holder is away")
+		}
 
 		a.HangUp()
 		synctest.Wait()

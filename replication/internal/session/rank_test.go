@@ -138,7 +138,7 @@ func BenchmarkRankAmong100(b *testing.B) {
 		}
 	})
 
-	cs.close(cs.byName[clientName{fmt.Sprintf("relay.web3.%022d", 50), "billing"}], 1, 0)
+	cs.close(cs.lookup(clientName{fmt.Sprintf("relay.web3.%022d", 50), "billing"}), 1, 0)
 	b.Run("one away", func(b *testing.B) {
 		for b.Loop() {
 			standingAmong(cs.membersIfAnyAway(table, 0, key, "billing", 0), 100, time.Hour)
