@@ -19,7 +19,7 @@ func TestProcessPoolNamesItsMembersToCommandsAndOperators(t *testing.T) {
 
 	waiter := o.start("run --any gpu/{0..2} --take 3 -- true")
 	poll.Until(t, "the caller waits", func() bool {
-		return strings.Contains(o.expectAdmin(0, "pools gpu/"), "gpu/{0..2}: 1 of 3 in use, 1 waiting\n")
+		return strings.Contains(o.expectAdmin(0, "pools gpu/"), "gpu/{0..2}: 1 of 3 in use, 1 waiting, 1 holder disconnected\n")
 	})
 	o.expectAdmin(0, "show gpu/{0..2}", `gpu/0   "trainer@`, "gpu/1   free", `true@`)
 
