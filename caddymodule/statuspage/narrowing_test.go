@@ -15,6 +15,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/ports"
 	"github.com/caddylock/caddylock/test/testca"
 )
@@ -43,8 +44,8 @@ const (
 	backupsLine = 1 << iota
 	annasBlock
 	bensBlock
-	_
-	_
+	bensLine
+	theLogin
 	theList
 	theCA
 )
@@ -227,7 +228,13 @@ func TestTakingAccessAwayNeverWidensIt(t *testing.T) {
 			text := strings.ReplaceAll(withoutParts(config, removed), "<dir>", dir)
 			load(t, text)
 			tables[removed] = make(table)
+			// Only the page asks for a login's name, so the other doors can wait for the full tier.
+			onlyThePage := effort.Of(removed&(bensLine|theLogin) != 0, false)
 			for name, v := range visitors {
+				if onlyThePage {
+					tables[removed][attempt{name, statusPage, false}] = rightsOf(t, page, v.present)
+					continue
+				}
 				if open[name] == nil {
 					open[name], _ = v.connect(t, locks, page)
 				}
