@@ -13,9 +13,7 @@ var ofJobs = []*Kind{deadlock, jobFailing, jobOverdue, holdersDie}
 // Faults returns the codes of the problems that make a cluster unhealthy, the worst first.
 func Faults(s *adminapi.Status) (codes []string) {
 	for _, p := range s.Problems {
-		// Earlier releases do not mark a job's problems, so the code decides.
-		ofJob := indexOf(ofJobs, p.Code) >= 0
-		if p.Severity != adminapi.Info && !ofJob {
+		if p.Severity != adminapi.Info && !p.Job {
 			codes = append(codes, p.Code)
 		}
 	}

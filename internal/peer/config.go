@@ -31,7 +31,7 @@ type Config struct {
 	// Dial connects to a peer, and must return soon after ctx ends. The default is plain TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// ServeRelay serves a connection from [DialRelay] until it ends. from is the dialler's address.
-	// If it is nil, the node accepts no relays.
+	// Any peer may dial a relay, so every node needs it.
 	ServeRelay func(conn net.Conn, from string)
 	// Redial is the pause after a failed dial, give or take 20%. The default is 500 ms.
 	Redial time.Duration

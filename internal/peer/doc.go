@@ -48,8 +48,7 @@
 //
 // A dialler that appends "relay" to its hello asks for a connection that is no link. The acceptor
 // appends the same to its answer, and after the proofs passes the connection to
-// [Config.ServeRelay]. An older node's answer lacks the word. The dialler then hangs up before its
-// proof, so the link between the two stays up.
+// [Config.ServeRelay]. A dialler of release 0.20 hangs up if the answer lacks the word.
 //
 // # Competing links
 //

@@ -49,8 +49,6 @@ func (hs *handshake) dial(addr string, beginProof func() error) (incarnation str
 	switch {
 	case err != nil:
 		return "", err
-	case hs.relay && !isRelay(c.answerLine):
-		return "", ErrNoRelays
 	case len(hs.cfg.Secrets) == 0:
 		return "", noSecret
 	}
@@ -152,7 +150,7 @@ func (hs *handshake) greet() (c caller, err error) {
 	if code := hs.checkHello(c.hello); code != "" {
 		return c, hs.refuse(code)
 	}
-	c.relay = isRelay(c.helloLine) && hs.cfg.ServeRelay != nil
+	c.relay = isRelay(c.helloLine)
 	c.answerLine = markRelay(answer{version: c.version(), incarnation: hs.incarnation, nonce: newRandom()}.String(), c.relay)
 	return c, hs.send(c.answerLine)
 }

@@ -2,7 +2,6 @@ package peer
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net"
 	"slices"
@@ -11,9 +10,6 @@ import (
 
 // relayField ends the hello and the answer of a relay. See "Relays" in the package comment.
 const relayField = "relay"
-
-// ErrNoRelays means that the peer has declined a relay.
-var ErrNoRelays = errors.New("its release cannot serve the HTTP handlers of other nodes; upgrade it")
 
 // DialRelay opens an authenticated connection that the peer at addr passes to its
 // [Config.ServeRelay]. It has no effect on the link to that peer.
@@ -63,7 +59,7 @@ func (hs *handshake) acceptRelay(c caller, proof string) error {
 	return nil
 }
 
-// isRelay reports whether a valid hello or answer has relayField. The fields before the fifth can be
+// isRelay reports whether a valid hello has relayField. The fields before the fifth can be
 // addresses.
 func isRelay(line string) bool { return slices.Contains(strings.Split(line, " ")[4:], relayField) }
 

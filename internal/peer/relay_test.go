@@ -50,16 +50,3 @@ func TestRelayNeedsTheSecretAndAListedAddress(t *testing.T) {
 		}
 	}
 }
-
-// Without ServeRelay, a node answers like a release that does not know relays.
-func TestRelayToAnOlderNodeFailsAndKeepsTheLink(t *testing.T) {
-	t.Parallel()
-	a, b := linkedPair(t, nil)
-	link := a.link("b")
-	if _, err := DialRelay(t.Context(), b.cfg, "a"); !errors.Is(err, ErrNoRelays) {
-		t.Errorf("got %v, want %v", err, ErrNoRelays)
-	}
-	if a.link("b") != link || !sameLink(a, b) {
-		t.Error("the link was replaced")
-	}
-}

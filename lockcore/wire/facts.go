@@ -172,7 +172,7 @@ func (s *scanner) requestWithFacts(line []byte, r *Request) error {
 	r.Manual = known.manual && r.Op == OpRelease
 	r.Extend = known.extend && r.Op == OpKeep
 	r.Why = known.why && r.Op == OpQuery
-	endsRun := r.Op == OpKeep && r.IsFinal() && known.outcome != OutcomeUnstarted
+	endsRun := r.Op == OpKeep && r.Final && known.outcome != OutcomeUnstarted
 	declaresEarly := r.Op == OpQuery && known.monitor != nil && known.outcome == OutcomeUnstarted
 	if r.Op == OpRelease || endsRun || declaresEarly {
 		r.Outcome = known.outcome

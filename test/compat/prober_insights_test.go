@@ -52,7 +52,7 @@ func (p *prober) history() {
 	waiter.Expect("A+note=next 600 0.02 slow", "T slow")
 	p.request(p.active, http.MethodDelete, "/lock/keys/slow?token=", token)
 	waiter.Call("R+manual " + holder.Acquire("600", "staging") + " staging")
-	holder.Call("R#10000000000000000000 " + holder.Acquire("600", "job") + " job")
+	holder.Call("R+final " + holder.Acquire("600", "job") + " job")
 	holder.Call("R+final+outcome=ok " + holder.Acquire("600", "job") + " job")
 	holder.Call("R+final+outcome=3 " + holder.Acquire("600", "job") + " job")
 	holder.Acquire("0.001", "brief")

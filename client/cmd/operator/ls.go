@@ -125,7 +125,7 @@ func (l *list) pages(ctx context.Context, query url.Values, visit func(adminapi.
 		}
 		query.Set("limit", strconv.Itoa(size))
 		var page adminapi.Page
-		if err := l.fetchPage(ctx, query, &page); err != nil {
+		if err := l.admin.get(ctx, "/lock/keys", query, &page); err != nil {
 			return false, err
 		}
 		found, err := l.filterByHolder(ctx, page.Keys)
@@ -157,16 +157,6 @@ func (l *list) selection(prefix string) string {
 		text += " with waiters"
 	}
 	return text
-}
-
-// fetchPage removes the holder from the query if the server is of a release that cannot search by it.
-func (l *list) fetchPage(ctx context.Context, query url.Values, page *adminapi.Page) error {
-	err := l.admin.get(ctx, "/lock/keys", query, page)
-	if err != nil && cli.ExitCode(err) == cli.ExitUsage && query.Has("holder") {
-		query.Del("holder")
-		return l.fetchPage(ctx, query, page)
-	}
-	return err
 }
 
 // filterByHolder applies --holder. The results describe only that client's locks, so that a script

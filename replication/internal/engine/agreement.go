@@ -104,9 +104,9 @@ func (a *Agreement) verify(got, purpose, from, value string) bool {
 	})
 }
 
-// compareSecrets warns about a changed secret while the link still works. Older nodes send no mark.
+// compareSecrets warns about a changed secret while the link still works.
 func (a *Agreement) compareSecrets(p *PeerAgreement, got string) {
-	differs := got != "" && !a.verify(got, "heartbeat", p.Addr, "")
+	differs := !a.verify(got, "heartbeat", p.Addr, "")
 	if differs == p.secretDiffers {
 		return
 	}

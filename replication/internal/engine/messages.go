@@ -19,7 +19,6 @@ type ControlMessage struct {
 	role.Message
 	MergeMessage
 	MemoryMessage
-	Abilities
 	ModeMessage
 	// Doubt goes with every heartbeat of a node that may lack locks.
 	Doubt *copies.Doubt `json:"Doubt,omitempty"`
@@ -62,18 +61,6 @@ type ModeMessage struct {
 	// Quorum is the ID of the sender's quorum, and EndedQuorum is the ID of the last quorum whose end it knows.
 	Quorum      uint64 `json:"Quorum,omitempty"`
 	EndedQuorum uint64 `json:"EndedQuorum,omitempty"`
-}
-
-// Abilities go with every heartbeat, so the first message on a link has them.
-type Abilities struct {
-	// SkipsFacts reports whether the sender skips unknown facts in entries, records and frames. Release 0.19
-	// refuses a peer that omits it.
-	SkipsFacts bool `json:"SkipsFacts,omitempty"`
-}
-
-// OwnAbilities returns the abilities of this release.
-func OwnAbilities() Abilities {
-	return Abilities{SkipsFacts: true}
 }
 
 // MemoryMessage is a control message in which a standby announces the bytes that it has for a copy.

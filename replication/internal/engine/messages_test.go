@@ -75,7 +75,6 @@ var controlMessages = []struct {
 	{shards.LastGrant{Job: shards.Declaration{Key: "k", Interval: 1, By: "b", Time: 3, Retired: 2}}, `{"T":0,"G":0,"S":0,"D":{"K":"k","I":1,"B":"b","G":3,"R":2}}`},
 	{ControlMessage{Profile: &selfcheck.Profile{Version: "v1", Certificates: []selfcheck.Certificate{{Name: "n", File: "f", CA: true, Served: true, From: time.Unix(1, 0).UTC(), Until: time.Unix(2, 0).UTC(), FileError: "e"}}}},
 		`{"Profile":{"Version":"v1","Certificates":[{"Name":"n","File":"f","CA":true,"Served":true,"From":"1970-01-01T00:00:01Z","Until":"1970-01-01T00:00:02Z","FileError":"e"}]}}`},
-	{OwnAbilities(), `{"SkipsFacts":true}`},
 	{MemoryMessage{Memory: new(int64(1 << 30))}, `{"Memory":1073741824}`},
 }
 

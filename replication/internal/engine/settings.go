@@ -79,7 +79,7 @@ func (a *Agreement) compareSettings(p *PeerAgreement, received map[string]string
 		p.settings = received
 	}
 	if p.settings == nil {
-		return // Older nodes send none.
+		return // A stopping node sends only its last heartbeat on a new link.
 	}
 	m := a.mismatches[p.Addr]
 	if m == nil {

@@ -1,8 +1,6 @@
 package history
 
 import (
-	"cmp"
-	"slices"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -107,8 +105,6 @@ func storePeriods(periods []Period) (stored []storedPeriod) {
 // entries yields the lines of the batch, the mark last.
 func (b *batch) entries(yield func(*entry) bool) {
 	for _, records := range b.records {
-		// Releases up to 0.7 have one shelf for each level, and drop its records in the file's order.
-		slices.SortFunc(records, func(x, y *Record) int { return cmp.Compare(x.Number, y.Number) })
 		for _, r := range records {
 			if !yield(entryOf(r)) {
 				return

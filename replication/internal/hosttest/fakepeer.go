@@ -41,14 +41,18 @@ func (p *FakePeer) SendFrame(t *testing.T, frame []byte) {
 	}
 }
 
-// SendControl sends a control message. It adds the abilities that go with a heartbeat.
+// SendControl sends a control message. A heartbeat without a mark gets that of the tests' secret.
 func (p *FakePeer) SendControl(t *testing.T, message any) {
 	t.Helper()
 	if m, ok := message.(role.Message); ok {
 		message = engine.ControlMessage{Message: m}
 	}
-	if m, ok := message.(engine.ControlMessage); ok && m.Heartbeat != nil {
-		m.Abilities = engine.OwnAbilities()
+	if m, ok := message.(engine.ControlMessage); ok && m.Heartbeat != nil && m.Heartbeat.SecretMark == "" {
+		sender := engine.NewAgreement(nil)
+		sender.Configure(replication.Cluster{Advertise: p.Addr(), Secrets: ClusterOf().Secrets})
+		beat := *m.Heartbeat
+		beat.SecretMark = sender.SecretMark(SelfAddr)
+		m.Heartbeat = &beat
 		message = m
 	}
 	p.SendFrame(t, oplog.AppendControl(nil, message))

@@ -38,7 +38,7 @@ func (c *Controller) send(addr string, message role.Message) {
 			msg.DiskTime = new(c.disks.own)
 		}
 		c.CompleteHeartbeat(&msg, &l.agreement)
-		msg.Abilities, msg.ModeMessage = engine.OwnAbilities(), c.modeMessage()
+		msg.ModeMessage = c.modeMessage()
 	}
 	l.QueueControl(msg)
 }

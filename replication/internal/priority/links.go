@@ -65,7 +65,7 @@ func (c linkEvents) Up(conn peer.Conn) {
 		// This link may replace one whose last heartbeat was lost. The peer must not mistake the
 		// planned stop for a crash.
 		final := role.Message{Heartbeat: c.completeHeartbeat(*c.finalHeartbeat, conn.Addr())}
-		out.QueueControl(engine.ControlMessage{Message: final, Abilities: engine.OwnAbilities()})
+		out.QueueControl(engine.ControlMessage{Message: final})
 		return
 	}
 	c.links[conn.Addr()] = &link{

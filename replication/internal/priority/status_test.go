@@ -121,15 +121,13 @@ func TestStatusReportsDifferentSecrets(t *testing.T) {
 	other := hosttest.StartSyncedStandby(t, h)
 	trouble := func(secret string) string {
 		beat := role.Heartbeat{Role: role.Active, Generation: hosttest.ActiveGeneration, Active: hosttest.PeerAddr, Peers: []string{hosttest.PeerAddr, hosttest.SelfAddr}}
-		if secret != "" {
-			mac := hmac.New(sha256.New, []byte(secret))
-			_, _ = fmt.Fprintf(mac, "heartbeat\n%s\n%s\n", hosttest.PeerAddr, hosttest.SelfAddr)
-			beat.SecretMark = hex.EncodeToString(mac.Sum(nil)[:16])
-		}
+		mac := hmac.New(sha256.New, []byte(secret))
+		_, _ = fmt.Fprintf(mac, "heartbeat\n%s\n%s\n", hosttest.PeerAddr, hosttest.SelfAddr)
+		beat.SecretMark = hex.EncodeToString(mac.Sum(nil)[:16])
 		other.SendControl(t, role.Message{Heartbeat: &beat})
 		return h.Node.Status().Peers[0].Trouble
 	}
-	for _, secret := range []string{"", "a different secret of this test", hosttest.ClusterOf(hosttest.PeerAddr, hosttest.SelfAddr).Secrets[0]} {
+	for _, secret := range []string{"a different secret of this test", hosttest.ClusterOf(hosttest.PeerAddr, hosttest.SelfAddr).Secrets[0]} {
 		if got, differs := trouble(secret), secret == "a different secret of this test"; strings.Contains(got, "a secret that this node does not know") != differs {
 			t.Errorf("secret %q: unexpected trouble %q", secret, got)
 		}

@@ -92,7 +92,7 @@ func (e *Engine) sendHeartbeat(p *peerState, answers uint64) {
 	msg := &message{Raft: e.ownStatus(), Offered: e.unsentOffer(p.link)}
 	msg.Raft.Term, msg.Raft.Leader, msg.Raft.Memory = e.term, e.soft.Lead, e.Ledger.Memory.CopyLimit()
 	msg.Heartbeat = h
-	msg.ModeMessage, msg.Abilities = e.modeMessage(), engine.OwnAbilities()
+	msg.ModeMessage = e.modeMessage()
 	msg.Doubt = e.Store.Doubts.Current()
 	e.CompleteHeartbeat(&msg.ControlMessage, &p.link.agreement)
 	p.link.queueControl(msg)

@@ -29,11 +29,11 @@ func TestRepliesDoNotRepeatFacts(t *testing.T) {
 	}
 }
 
-func TestFactAndTagBothMakeALeaseFinal(t *testing.T) {
+func TestOnlyTheFactMakesALeaseFinal(t *testing.T) {
 	t.Parallel()
 	h := hosttest.StartedHost(t)
 	c := h.Connect()
-	for head, want := range map[string]bool{"K+final": true, "K#10000000000000000001": true, "K+colour=red": false} {
+	for head, want := range map[string]bool{"K+final": true, "K#10000000000000000001": false, "K+colour=red": false} {
 		key := "key of " + head
 		c.Call(head + " " + c.Acquire("3600", key) + " 600 " + key)
 		if lock, _, _ := h.Node.Lock(key); lock.Final != want || lock.Left.Seconds() > 600 {

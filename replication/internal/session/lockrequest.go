@@ -213,11 +213,11 @@ func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, r
 		return effects
 	case wire.OpRelease:
 		return t.Release(now, &lockcore.Release{
-			Conn: c, Tag: r.Tag, Token: r.Token, Identity: owner.Identity, Rights: rights, Key: r.Key, Final: r.IsFinal(), Client: owner,
+			Conn: c, Tag: r.Tag, Token: r.Token, Identity: owner.Identity, Rights: rights, Key: r.Key, Final: r.Final, Client: owner,
 		})
 	case wire.OpKeep:
 		keep := lockcore.Keep{
-			Conn: c, Tag: r.Tag, Token: r.Token, Lease: r.Lease, Identity: owner.Identity, Rights: rights, Key: r.Key, Final: r.IsFinal(),
+			Conn: c, Tag: r.Tag, Token: r.Token, Lease: r.Lease, Identity: owner.Identity, Rights: rights, Key: r.Key, Final: r.Final,
 		}
 		if r.Limit != 0 {
 			return c.raise(t, now, &keep, lockcore.Limit(r.Limit), verdict)
