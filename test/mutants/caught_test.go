@@ -11,6 +11,7 @@ import (
 
 var (
 	flagRun    = flag.Bool("mutants.run", false, "build every mutant and check that the test named with it catches it")
+	flagSince  = flag.String("mutants.since", "", "leave out the mutants whose entry, files and test are as in this commit")
 	flagUpdate = flag.Bool("update", false, "like -mutants.run, but search for a test where needed, and write it into mutants.txt")
 )
 
@@ -19,6 +20,11 @@ func TestMutantsAreCaught(t *testing.T) {
 		t.Skip("takes minutes; enable it with -mutants.run")
 	}
 	mutants := load(t)
+	if *flagSince != "" {
+		all := len(mutants)
+		mutants = changesSince(t, *flagSince).affected(mutants)
+		t.Logf("trying %d of %d mutants", len(mutants), all)
+	}
 	if !t.Run("Tests pass without a fault", func(t *testing.T) { checkBaseline(t, mutants) }) {
 		return // A failing test would prove nothing about a mutant.
 	}
