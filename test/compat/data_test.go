@@ -17,6 +17,8 @@ type sample struct {
 	dir string
 	// since is the first release that has recorded it.
 	since string
+	// newFormats has the later releases that brought a new version of a file in it, or new fields.
+	newFormats []string
 	// list names the file that lists the locks.
 	list string
 	// end ends a node so that it leaves this kind of data.
@@ -25,9 +27,12 @@ type sample struct {
 }
 
 var samples = []sample{
-	{dir: "state", since: "0.1", list: "locks.txt", end: (*clustertest.Node).Stop},
-	{dir: "journal", since: "0.2", list: "journal-locks.txt", end: (*clustertest.Node).Kill},
-	{dir: "quorum", since: "0.2", list: "quorum-locks.txt", end: (*clustertest.Node).Kill, quorum: true},
+	{dir: "state", since: "0.1", newFormats: []string{"0.2", "0.3", "0.4"}, list: "locks.txt", end: (*clustertest.Node).Stop},
+	{
+		dir: "journal", since: "0.2", newFormats: []string{"0.3", "0.4", "0.11", "0.17", "0.18", "0.19"},
+		list: "journal-locks.txt", end: (*clustertest.Node).Kill,
+	},
+	{dir: "quorum", since: "0.2", newFormats: []string{"0.3"}, list: "quorum-locks.txt", end: (*clustertest.Node).Kill, quorum: true},
 }
 
 func TestRecordedDataIsRestored(t *testing.T) {
@@ -38,7 +43,7 @@ func TestRecordedDataIsRestored(t *testing.T) {
 			t.Run(s.dir, s.record)
 			continue
 		}
-		t.Run(s.dir, func(t *testing.T) { eachRelease(t, since(s.since), s.restore) })
+		t.Run(s.dir, func(t *testing.T) { eachRelease(t, toRestore(since(s.since), s.newFormats...), s.restore) })
 	}
 }
 
@@ -47,7 +52,8 @@ func (s sample) start(t *testing.T) *clustertest.Cluster {
 	if s.quorum {
 		// A quorum's log names the addresses of its members.
 		config.Size, config.Addrs = 3, ports.Fixed(t)
-		config.Options += "\nreplication quorum\nfailback_delay 1h"
+		// A voter defers its campaign by a quarter of failure_timeout, so this leaves it at the kit's default.
+		config.Options = "reconnect_grace 1h\nreplication quorum\nfailback_delay 1h\n" + options
 	}
 	return clustertest.Start(t, config)
 }

@@ -21,6 +21,9 @@ import (
 // recordedPlace stands for a folder's own path in its recorded files.
 const recordedPlace = "/srv/cluster"
 
+// newFolderFormats has the releases that linked the nodes' rules, and put the CA into client.env.
+var newFolderFormats = []string{"0.5", "0.7"}
+
 // trialPorts are the lock ports in the recorded folder "trial".
 var trialPorts = []uint16{7401, 7402, 7403}
 
@@ -177,7 +180,7 @@ func TestRecordedFoldersStayValidThroughEveryCommand(t *testing.T) {
 		return
 	}
 
-	eachRelease(t, since("0.4"), func(t *testing.T, r *release) {
+	eachRelease(t, toRestore(since("0.4"), newFolderFormats...), func(t *testing.T, r *release) {
 		f := restoreFolder(t, r, "packaged")
 		f.validate()
 		for _, args := range []string{"add-team z", "remove-team y", "replace-token x", "add-node c", "remove-node a", "renew-certs", "upgrade-folder"} {
@@ -198,7 +201,7 @@ func TestRecordedFolderRunsAClusterThroughItsUpgrade(t *testing.T) {
 		return
 	}
 
-	eachRelease(t, since("0.4"), func(t *testing.T, r *release) {
+	eachRelease(t, toRestore(since("0.4"), newFolderFormats...), func(t *testing.T, r *release) {
 		const operator, team = "operator/operator.env", "teams/x/client.env"
 		f := restoreFolder(t, r, "trial", freeTrialPorts(t)...)
 		for _, caddyfile := range f.caddyfiles() {

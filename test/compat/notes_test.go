@@ -29,7 +29,10 @@ type situation struct {
 	check func(t *testing.T, cluster *clustertest.Cluster, staged string)
 }
 
-const lastToServeAfterOwnLoss = "0.16"
+const (
+	firstWithManifest       = "0.4"
+	lastToServeAfterOwnLoss = "0.16"
+)
 
 var situations = []situation{
 	// This doubt ends after max_lease, counted from the day of the recording.
@@ -65,7 +68,7 @@ func TestRecordedNotesKeepTheirEffect(t *testing.T) {
 
 		switch {
 		case *record == "":
-			t.Run(s.name, func(t *testing.T) { eachRelease(t, recorded, s.restore) })
+			t.Run(s.name, func(t *testing.T) { eachRelease(t, toRestore(recorded, firstWithManifest), s.restore) })
 		case s.stage != nil:
 			t.Run(s.name, func(t *testing.T) { s.record(t, toPack("notes/"+s.name)) })
 		}

@@ -48,6 +48,18 @@ func since(number string) []*release {
 	return releases[slices.IndexFunc(releases, func(r *release) bool { return r.number == number }):]
 }
 
+// toRestore selects among the releases that have recorded a kind of data. A full run takes them all. Any
+// other takes the first, the last, and those with the given numbers, which brought a new format of it.
+func toRestore(recorded []*release, newFormats ...string) []*release {
+	var sample []*release
+	for i, r := range recorded {
+		if i == 0 || i == len(recorded)-1 || slices.Contains(newFormats, r.number) {
+			sample = append(sample, r)
+		}
+	}
+	return effort.Of(sample, recorded)
+}
+
 func TestReleasesAscendToTheCurrentNumber(t *testing.T) {
 	t.Parallel()
 	later := version.Number
