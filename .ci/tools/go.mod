@@ -53,6 +53,7 @@ require (
 
 tool (
 	github.com/caddylock/caddylock/.ci/tools/lint
+	github.com/caddylock/caddylock/.ci/tools/slowtests
 	github.com/go-gremlins/gremlins/cmd/gremlins
 	github.com/google/go-licenses/v2
 	golang.org/x/vuln/cmd/govulncheck
