@@ -35,7 +35,7 @@ On a terminal, it prints sentences. Redirected output is a table with these even
   expired, forced                a lease ran out, or an operator ended it
   doubt                          a node noticed that it may have lost locks
 
-With both --since and --until, it prints every record that overlaps that span. With --json, or with --until alone, it selects by a record's end, so adjacent exports share none. A time is local unless it names a zone, as in "03:00 UTC" or "monday 03:00 Europe/Berlin". After a --since that names a time or a day, --until 03:15 is the first 03:15 from then on.
+With both --since and --until, it prints every record that overlaps that span. With --json, or with --until alone, it selects by a record's end, so adjacent exports share none. A time is local unless it names a zone, as in "03:00 UTC" or "monday 03:00 Europe/Berlin". After a --since that names a time or a day, --until 03:15 is the next 03:15.
 
 Any node answers for the whole cluster. The last lines say when the history begins, when no node could grant locks, and which times are unknown. If there are over 100 records, repeats are folded into one line, unless you pass --limit or --json.
 

@@ -77,8 +77,11 @@ func (s *pastValue) end(now time.Time) time.Time { return cmp.Or(s.last, now.Add
 
 // follow gives a bare time of day its day, as the end of a span that begins at since.
 //
-// After a time or a day, it is the first such time. After a duration it stays the latest one, or "--since 72h
-// --until 09:00" would lose today. It moves only if that is before the start, and then lies in the future.
+// After a time or a day, it is the first such time. It is the start itself only if that time has not come again,
+// because "--since 'yesterday 06:00' --until 06:00" means a day and not a minute.
+//
+// After a duration it stays the latest one, or "--since 72h --until 09:00" would lose today. It moves only if that
+// is before the start, and then lies in the future.
 func (s *pastValue) follow(since *pastValue, now time.Time) {
 	start := since.time(now)
 	if s.bare == nil || since.ago == 0 || (since.at.IsZero() && !s.last.Before(start)) {
@@ -87,7 +90,8 @@ func (s *pastValue) follow(since *pastValue, now time.Time) {
 
 	for date := dateOf(start.In(s.bare.zone)); ; date = date.Add(day) {
 		for _, at := range instantsOf(date.Add(s.bare.sinceMidnight), s.bare.zone) {
-			if last := at.Add(s.bare.length - 1); !last.Before(start) {
+			comesAgain := at.Equal(start) && s.at.After(start)
+			if last := at.Add(s.bare.length - 1); !last.Before(start) && !comesAgain {
 				s.at, s.last = at, last
 				return
 			}

@@ -15,6 +15,8 @@ func TestSinceTakesDurationOrTime(t *testing.T) {
 		"12h": "12h0m0s", "2020-01-31T22:00:00+01:00": "2020-01-31T21:00:00Z", "2020-01-31 22:00:00": local, "2020-01-31T22:00": local,
 		"25:00": "a time of day", "2999-01-01": "in the future", "2020-13-01": "expected a time", "0": "leave it out", "12": "needs a unit",
 		"2020-01-31 22:00 Asia/Tokyo": "2020-01-31T13:00:00Z", "2020-01-31 UTC": "2020-01-31T00:00:00Z", "2020-01-31T22:00:00.25Z": "2020-01-31T22:00:00.25Z",
+		"2020-01-31T22:00:00,250000000+01:00": "2020-01-31T21:00:00.25Z", // from date -Ins
+
 		"03:00 Asia/Nowhere": "unknown time zone", "03:00 XYST": "write an offset", "12h UTC": "expected a duration",
 		"1799440000": "Unix time; write 2027-01-08T20:26:40Z", "1799440000123": "Unix time; write 2027-01-08T20:26:40Z",
 	} {
@@ -93,6 +95,10 @@ func TestSpanOfSinceAndUntil(t *testing.T) {
 		{winter, "11:00", "13:00", "Fri 11:00:00 CET to Fri 13:00:59 CET"},
 		{winter, "monday", "wednesday", "Mon 00:00:00 CET to Wed 23:59:59 CET"},
 		{winter, "monday", "Now", "Mon 00:00:00 CET to Fri 11:59:59 CET"},
+
+		{winter, "yesterday 06:00", "06:00", "Thu 06:00:00 CET to Fri 06:00:59 CET"},
+		{winter, "monday", "00:00", "Mon 00:00:00 CET to Tue 00:00:59 CET"},
+		{winter, "06:00", "06:00", "Fri 06:00:00 CET to Fri 06:00:59 CET"},
 
 		{winter, "72h", "09:00", "Tue 12:00:00 CET to Fri 09:00:59 CET"},
 		{winter, "72h", "13:00", "Tue 12:00:00 CET to Thu 13:00:59 CET"},

@@ -11,7 +11,7 @@ import (
 
 var (
 	// An offset must follow a time of day, because the end of a date looks the same.
-	offsetPattern = regexp.MustCompile(`(?i)(?::\d\d(?:\.\d+)?|[ap]m)( ?(?:z|(?:utc|gmt)?([+-])([01]?\d)(?::?([0-5]\d))?))$`)
+	offsetPattern = regexp.MustCompile(`(?i)(?::\d\d(?:[.,]\d+)?|[ap]m)( ?(?:z|(?:utc|gmt)?([+-])([01]?\d)(?::?([0-5]\d))?))$`)
 	placePattern  = regexp.MustCompile(`^[A-Za-z]+/[A-Za-z]`)
 	// abbreviationPattern matches most names such as CEST, and no month or weekday in capitals.
 	abbreviationPattern = regexp.MustCompile(`^(?:[A-Z]{1,2}[SDE]T|[ECMP]T)$`)
