@@ -1,6 +1,8 @@
 package compat
 
 import (
+	"os"
+	"slices"
 	"testing"
 
 	caddycmd "github.com/caddyserver/caddy/v2/cmd"
@@ -10,11 +12,19 @@ import (
 
 	_ "github.com/caddylock/caddylock" // registers the lock plugin
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/conformance/godriver"
 	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/leaks"
 )
 
+// currentDriver runs the conformance driver of the current Go client.
+var currentDriver = []string{os.Args[0], "go-driver"}
+
 func TestMain(m *testing.M) {
+	if slices.Equal(os.Args, currentDriver) {
+		godriver.Main()
+		return
+	}
 	if clustertest.IsCaddy() {
 		clustertest.AnswerLeakProbe()
 		caddycmd.Main()

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/clustertest"
-	"github.com/caddylock/caddylock/test/poll"
 )
 
 // replace restarts a node with another program. The empty string selects the current one.
@@ -81,13 +80,7 @@ func activate(t *testing.T, cluster *clustertest.Cluster, node *clustertest.Node
 	t.Helper()
 	cluster.AwaitInSync()
 	if active := cluster.Active(); active != node {
-		var err error
-		// An earlier release can show a restarted voter in sync before it would hand off to it.
-		poll.Until(t, "the successor has caught up", func() bool {
-			_, err = active.AdminRequest(clustertest.Timeout, http.MethodPost, "/lock/handoff?to="+node.Addr, "")
-			return err == nil || active.Binary == "" || !strings.Contains(err.Error(), "still catching up")
-		})
-		if err != nil {
+		if _, err := active.AdminRequest(clustertest.Timeout, http.MethodPost, "/lock/handoff?to="+node.Addr, ""); err != nil {
 			t.Fatal(err)
 		}
 		cluster.AwaitActive(node)

@@ -1,64 +1,62 @@
+//go:build unix
+
 package compat
 
 import (
 	"context"
-	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/client/election"
 	"github.com/caddylock/caddylock/test/clustertest"
 	"github.com/caddylock/caddylock/test/poll"
+	"github.com/caddylock/caddylock/test/replicas"
 )
 
-// withoutRanks is the last release whose servers cannot rank the replicas of a spread.
-var withoutRanks = since("0.19")[0]
-
-func TestSpreadAsksForAnUpgradeAndKeepsItsShareAfterARollback(t *testing.T) {
+// Three replicas of the last release are replaced one by one, and then rolled back. In between, the two releases may
+// count as separate groups, so only the end of each deploy must be even.
+func TestRollingDeployOfASpreadServesEveryKey(t *testing.T) {
 	t.Parallel()
-	old := withoutRanks.program(t)
-	cluster := clustertest.Start(t, clustertest.Config{Size: 1, Binaries: []string{old}})
-	node := cluster.Nodes[0]
-	switchTo := func(binary string) {
-		node.Stop()
-		node.Binary = binary
-		node.Start()
-	}
+	t.Run("earlier server", func(t *testing.T) { deploySpread(t, lastRelease.program(t)) })
+	t.Run("current server", func(t *testing.T) { deploySpread(t, "") })
+}
 
-	var starts, missedRank atomic.Int32
-	finish := make(chan struct{})
-	work := func(ctx context.Context, _ string) error {
-		starts.Add(1)
-		select {
-		case <-finish:
-		case <-ctx.Done():
+func deploySpread(t *testing.T, server string) {
+	t.Parallel()
+	earlierDriver := []string{lastRelease.program(t), "-test.run=^TestCompatDriver$"}
+	node := clustertest.Start(t, singleNode(server)).Nodes[0]
+	// No lease ends during the test, so every key must be handed over.
+	group := &replicas.Group{Name: "outbox", Addrs: []string{node.Addr}, Keys: 16, Lease: time.Hour, Interval: 50 * time.Millisecond}
+	defer group.Close()
+
+	await := func(step string, state func(context.Context) (replicas.Change, error)) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), poll.Timeout)
+		defer cancel()
+		if _, err := state(ctx); err != nil {
+			t.Fatalf("%s: %v", step, err)
 		}
-		return nil
 	}
-	spread, err := election.NewSpread(clustertest.NewClient(t, node.Addr), "outbox", []string{"outbox/0", "outbox/1"},
-		election.WithLease(time.Hour), election.WithInterval(20*time.Millisecond),
-		election.WithErrorHandler(func(err error) {
-			if strings.Contains(err.Error(), "no rank") {
-				missedRank.Add(1)
+
+	running := make([]*replicas.Replica, 3)
+	for _, deploy := range []struct {
+		name   string
+		driver []string
+	}{{"the first deploy", earlierDriver}, {"the upgrade", currentDriver}, {"the rollback", earlierDriver}} {
+		for i, old := range running {
+			r, err := group.Start("a replica of "+deploy.name, deploy.driver)
+			if err != nil {
+				t.Fatal(err)
 			}
-		}))
-	if err != nil {
-		t.Fatal(err)
+			r.Join()
+			running[i] = r
+
+			if old != nil {
+				if err := old.Leave(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			await("during "+deploy.name, group.AwaitServed)
+		}
+		await("after "+deploy.name, group.Settle)
 	}
-
-	ctx, cancel := context.WithTimeout(t.Context(), poll.Timeout)
-	defer cancel()
-	if err := spread.Run(ctx, work); !strings.Contains(err.Error(), "upgrade the servers") || starts.Load() > 0 {
-		t.Fatalf("got %v after %d calls of the work, want only the advice to upgrade", err, starts.Load())
-	}
-
-	switchTo("")
-	defer spread.Start(t.Context(), work)()
-	poll.Until(t, "the replica works on both keys", func() bool { return starts.Load() == 2 })
-
-	switchTo(old)
-	poll.Until(t, "the replica has reported the missing rank", func() bool { return missedRank.Load() > 0 })
-	finish <- struct{}{}
-	poll.Until(t, "the replica has taken its key again", func() bool { return starts.Load() == 3 })
 }

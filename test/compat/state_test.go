@@ -67,10 +67,7 @@ func (m member) limit() string {
 // locksOf lists the state that survives a restart: each lock's tokens, holders and named waiters.
 func locksOf(t *testing.T, n *clustertest.Node) string {
 	t.Helper()
-	own := "" // An earlier release always answers from its own copy, and rejects the parameter.
-	if n.Binary == "" {
-		own = "?local=true"
-	}
+	const own = "?local=true"
 
 	var page struct{ Keys []struct{ Key string } }
 	getJSON(t, n, "/lock/keys"+own, &page)

@@ -19,7 +19,7 @@ func TestSpreadWithAReplicaInEachLanguageStaysEven(t *testing.T) {
 	}
 
 	addr := testnode.Listen(t, testnode.Start(t, nil))
-	group := &replicas.Group{Addrs: []string{addr}, Keys: 16, Lease: 4 * time.Second, Interval: 200 * time.Millisecond}
+	group := &replicas.Group{Name: "outbox", Addrs: []string{addr}, Keys: 16, Lease: 4 * time.Second, Interval: 200 * time.Millisecond}
 	defer group.Close()
 	settleAfter := func(event, client string, err error) {
 		t.Helper()

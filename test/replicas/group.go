@@ -3,6 +3,7 @@
 package replicas
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,8 @@ import (
 
 // Group holds the replicas of one spread. Only one goroutine may use a group and its replicas.
 type Group struct {
+	// Name is the spread's group, and begins its keys. Groups with different names can share servers.
+	Name string
 	// Addrs are the lock servers.
 	Addrs []string
 	// Keys is the number of keys.
@@ -28,7 +31,7 @@ type Group struct {
 	mu sync.Mutex
 	// holds has all calls of the work by their tokens.
 	holds map[uint64]*hold
-	// summarized is the greatest token that Settle has counted.
+	// summarized is the greatest token that a change has counted.
 	summarized uint64
 	// failure is the first line that a driver should not have printed.
 	failure error
@@ -43,7 +46,7 @@ type hold struct {
 	told        bool
 }
 
-// Change describes what has happened between two even states.
+// Change describes what has happened between two states in which every key has a worker.
 type Change struct {
 	// Moves is how often a key got a new worker, and Finished when the last one did.
 	Moves    int
@@ -55,14 +58,44 @@ type Change struct {
 // Settle waits until each key has one worker, and the loads of the members differ by at most one. It returns
 // the change since its last call. It fails if two replicas have worked on one key at once, unless the first of
 // them was frozen.
-func (g *Group) Settle(ctx context.Context) (change Change, err error) {
+func (g *Group) Settle(ctx context.Context) (Change, error) {
+	return g.await(ctx, func() error {
+		loads, err := g.loads()
+		if err == nil && slices.Max(loads)-slices.Min(loads) > 1 {
+			return fmt.Errorf("the loads %v are uneven", loads)
+		}
+		return err
+	})
+}
+
+// AwaitServed is like [Group.Settle], but accepts any loads.
+func (g *Group) AwaitServed(ctx context.Context) (Change, error) {
+	return g.await(ctx, func() error {
+		_, err := g.loads()
+		return err
+	})
+}
+
+// AwaitSuccessor is like [Group.AwaitServed], but first waits until the work with a token has been told to stop.
+func (g *Group) AwaitSuccessor(ctx context.Context, token uint64) (Change, error) {
+	return g.await(ctx, func() error {
+		if h := g.holds[token]; !h.told {
+			return fmt.Errorf("%s still works on %s", h.replica, h.key)
+		}
+		_, err := g.loads()
+		return err
+	})
+}
+
+// await polls check under the mutex, and returns the change since its last call.
+func (g *Group) await(ctx context.Context, check func() error) (change Change, err error) {
 	err = poll.Within(ctx, g.Lease+2*poll.Timeout, func() error {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		if g.failure != nil {
 			return nil
 		}
-		if err := g.checkEven(); err != nil {
+		if err := check(); err != nil {
 			return err
 		}
 		change, g.failure = g.summarize()
@@ -74,7 +107,8 @@ func (g *Group) Settle(ctx context.Context) (change Change, err error) {
 	return change, errors.Join(err, g.failure)
 }
 
-func (g *Group) checkEven() error {
+// loads returns the number of keys of each member. It fails unless every key has one worker.
+func (g *Group) loads() ([]int, error) {
 	loads := map[*Replica]int{}
 	for _, r := range g.replicas {
 		if r.member {
@@ -89,17 +123,17 @@ func (g *Group) checkEven() error {
 			continue
 		}
 		if served[h.key] || !h.replica.member {
-			return fmt.Errorf("%s works on %s, although it has left or the key has another worker", h.replica, h.key)
+			return nil, fmt.Errorf("%s works on %s, although it has left or the key has another worker", h.replica, h.key)
 		}
 		served[h.key] = true
 		loads[h.replica]++
 	}
 
 	sorted := slices.Sorted(maps.Values(loads))
-	if len(served) != g.Keys || sorted[len(sorted)-1]-sorted[0] > 1 {
-		return fmt.Errorf("%d of %d keys have a worker, with the loads %v", len(served), g.Keys, loads)
+	if len(served) != g.Keys {
+		return nil, fmt.Errorf("%d of %d keys have a worker, with the loads %v", len(served), g.Keys, sorted)
 	}
-	return nil
+	return sorted, nil
 }
 
 func (g *Group) summarize() (change Change, err error) {
@@ -127,6 +161,22 @@ func (g *Group) summarize() (change Change, err error) {
 	}
 	return change, nil
 }
+
+// Unserved returns how long the keys have had no worker since a moment, as a sum over all keys.
+func (g *Group) Unserved(since time.Time) time.Duration {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now := time.Now()
+	unserved := time.Duration(g.Keys) * now.Sub(since)
+	for _, h := range g.holds {
+		from, until := max(h.from.Sub(since), 0), cmp.Or(h.until, now).Sub(since)
+		unserved -= max(until-from, 0)
+	}
+	return unserved
+}
+
+// Key returns the key with an index, from 0.
+func (g *Group) Key(index int) string { return fmt.Sprint(g.Name, "/", index) }
 
 // Close kills all processes.
 func (g *Group) Close() {

@@ -21,6 +21,9 @@ import (
 
 // Replica is a process with one client. It can join its group again after it has left.
 type Replica struct {
+	// Hangs makes the work of the next join go on after it was told to stop, until [Replica.EndWork].
+	Hangs bool
+
 	group *Group
 	name  string
 	cmd   *exec.Cmd
@@ -64,18 +67,38 @@ func (g *Group) Start(name string, command []string) (*Replica, error) {
 	if err := r.await(r.send("open addr=" + strings.Join(g.Addrs, ","))); err != nil {
 		return nil, err
 	}
-	return r, r.await(r.send("query key=outbox"))
+	return r, r.await(r.send("query key=" + g.Name))
 }
 
 // Join makes the replica join its group, and does not wait for that.
 func (r *Replica) Join() {
 	keys := make([]string, r.group.Keys)
 	for i := range keys {
-		keys[i] = fmt.Sprint("outbox/", i)
+		keys[i] = r.group.Key(i)
 	}
 	r.member = true
-	r.spread = r.send(fmt.Sprintf("spread group=outbox keys=%s lease=%d interval=%d",
-		strings.Join(keys, ","), r.group.Lease.Milliseconds(), r.group.Interval.Milliseconds()))
+	r.spread = r.send(fmt.Sprintf("spread group=%s keys=%s lease=%d interval=%d stubborn=%t",
+		r.group.Name, strings.Join(keys, ","), r.group.Lease.Milliseconds(), r.group.Interval.Milliseconds(), r.Hangs))
+}
+
+// Pid returns the ID of the process.
+func (r *Replica) Pid() int { return r.cmd.Process.Pid }
+
+// AnyWork returns the key and the token of some work that has not been told to stop. The token is 0 without any.
+func (r *Replica) AnyWork() (key string, token uint64) {
+	r.group.mu.Lock()
+	defer r.group.mu.Unlock()
+	for token, h := range r.group.holds {
+		if h.replica == r && h.until.IsZero() {
+			return h.key, token
+		}
+	}
+	return "", 0
+}
+
+// EndWork makes the work return that hangs on a key.
+func (r *Replica) EndWork(key string) error {
+	return r.await(r.send(fmt.Sprintf("leave call=%d key=%s", r.spread, key)))
 }
 
 // Leave stops the replica in an orderly way, and waits until its spread has returned.
@@ -89,6 +112,7 @@ func (r *Replica) Kill() {
 	_ = r.interrupt(syscall.SIGKILL)
 	for range r.answers { // Wait for the end.
 	}
+	r.endHolds() // Its last lines may have announced more work.
 }
 
 // Freeze stops the process without closing its connections.
@@ -103,6 +127,11 @@ func (r *Replica) Thaw() error {
 // interrupt sends a signal that ends the replica's work for now.
 func (r *Replica) interrupt(signal syscall.Signal) error {
 	r.member = false
+	r.endHolds()
+	return r.cmd.Process.Signal(signal)
+}
+
+func (r *Replica) endHolds() {
 	r.group.mu.Lock()
 	defer r.group.mu.Unlock()
 	for _, h := range r.group.holds {
@@ -110,7 +139,6 @@ func (r *Replica) interrupt(signal syscall.Signal) error {
 			h.until = time.Now().Truncate(time.Millisecond)
 		}
 	}
-	return r.cmd.Process.Signal(signal)
 }
 
 // send returns the command's ID. If the process has ended, no answer comes, which await and Settle report.

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	_ "github.com/caddyserver/caddy/v2/modules/caddyhttp/caddyauth" // The recorder logs in to the status page.
+
+	"github.com/caddylock/caddylock/test/conformance/godriver"
 )
 
 // TestCompatCallers is copied into a checkout of an earlier commit to run that commit's client. It
@@ -22,3 +24,6 @@ func TestCompatCallers(t *testing.T) {
 	}
 	callers.Stop().wantFlawless(t)
 }
+
+// TestCompatDriver runs that commit's conformance driver, until the end of stdin.
+func TestCompatDriver(*testing.T) { godriver.Main() }
