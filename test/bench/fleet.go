@@ -269,14 +269,12 @@ func (s *suite) awaitLogged(nodes []*process, text string, cause func() error) (
 func restartActive(s *suite, v *service) (*process, time.Time, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, patience)
 	defer cancel()
-	began, old := time.Now(), v.active().Cmd
+	began := time.Now()
 	if err := stopActive(ctx, v); err != nil {
 		return nil, began, err
 	}
-	p, err := startProcess(v.dir, &exec.Cmd{Path: old.Path, Args: old.Args, Env: old.Env})
-	if err != nil {
+	if err := v.startAgain(0); err != nil {
 		return nil, began, err
 	}
-	v.processes[0] = p
-	return p, began, v.throttle(s.quota)
+	return v.active(), began, v.throttle(s.quota)
 }

@@ -52,6 +52,7 @@ var sections = []section{
 	{"java-blocks", "all docs blocks", func(s *suite) { s.blocksOf("java") }},
 	{"queues", "all docs", (*suite).queues},
 	{"spread", "all docs spreads", (*suite).spread},
+	{"sick-spread", "all docs spreads", (*suite).sickSpread},
 	{"large-spread", "all docs spreads", (*suite).largeSpread},
 	{"http", "all docs", (*suite).http},
 	{"overload", "all docs", (*suite).overload},
@@ -118,7 +119,7 @@ func parseFlags(args []string) (o options, err error) {
 		"neighbours (misbehaving clients) and soak (a long run)")
 	skipped := flags.String("skip", "", "comma-separated `names` to leave out")
 	loads := flags.String("loads", "1x1,64x1,8x64,contended64", "comma-separated `workloads`, named as in \"caddylock bench\"")
-	only := flags.String("only", "", "in the tables of rates and in fleet, measure only the rows whose names match this regular `expression`")
+	only := flags.String("only", "", "in the tables of rates, in fleet and in spreads, measure only the rows whose names match this regular `expression`")
 	flags.IntVar(&o.rounds, "rounds", 11, fmt.Sprintf("turns of each service; a turn of seconds is repeated at most %d times", minTurns))
 	flags.DurationVar(&o.slice, "slice", 200*time.Millisecond, "length of a turn")
 	flags.IntVar(&o.locks, "locks", 1_000_000, "held locks in memory and growth; renewals has a tenth as many, and idle a hundredth as many waiters")

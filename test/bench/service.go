@@ -152,6 +152,16 @@ func (v *service) run(cmd *exec.Cmd) error {
 	return err
 }
 
+// startAgain replaces a process that has ended.
+func (v *service) startAgain(index int) error {
+	old := v.processes[index].Cmd
+	p, err := startProcess(v.dir, &exec.Cmd{Path: old.Path, Args: old.Args, Env: old.Env})
+	if err == nil {
+		v.processes[index] = p
+	}
+	return err
+}
+
 func (v *service) active() *process { return v.processes[0] }
 
 // closeLater makes disconnect call a client's Close.

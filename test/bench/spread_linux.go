@@ -2,11 +2,8 @@ package main
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
@@ -16,32 +13,54 @@ import (
 )
 
 const (
-	// spreadLease is short, so that a kill takes seconds, and still outlasts a failover.
+	// spreadLease is short, so that a kill takes seconds.
 	spreadLease = 6 * time.Second
+	// spreadKeys is the size of an ordinary spread.
+	spreadKeys = 16
 	// manyReplicas share the greatest number of keys that a spread can have.
 	manyReplicas = 100
-	// spreadIdleTime covers several renewals of every lock, at the default lease.
-	spreadIdleTime = 10 * time.Second
+	// restTurn covers two renewals of every lock, at the default lease.
+	restTurn = 5 * time.Second
 )
 
-// spread measures how long the keys of a spread have no worker when its replicas or its servers change.
+// A language is a client with its conformance driver.
+type language struct {
+	name, driver string
+	command      []string
+}
+
+// languages builds the drivers that -only selects.
+func (s *suite) languages() (built []language) {
+	for _, l := range []language{
+		{name: "Go", driver: "go"}, {name: "Python", driver: "python"}, {name: "Python, asyncio", driver: "python-asyncio"},
+		{name: "TypeScript", driver: "typescript"}, {name: "Java", driver: "java"},
+	} {
+		if !s.only.MatchString(l.name) {
+			continue
+		}
+		var err error
+		l.command, err = s.driverCommand(l.driver)
+		if err != nil {
+			s.fail(l.name, "a spread", err)
+			continue
+		}
+		built = append(built, l)
+	}
+	return built
+}
+
+// spread measures how long the keys of a spread have no worker when its replicas change.
 func (s *suite) spread() {
 	if s.against != "" {
 		return // Leases and intervals decide these times, not the server's speed.
 	}
-	t := s.table("A spread", "longest time without a worker, ms", "join", "planned leave", "`kill -9`",
-		"keys moved by a handoff of the servers", "by `kill -9` of the active one")
-	for _, c := range []struct{ name, driver string }{
-		{"Go", "go"}, {"Python", "python"}, {"Python, asyncio", "python-asyncio"}, {"TypeScript", "typescript"}, {"Java", "java"},
-	} {
-		if !s.only.MatchString(c.name) {
-			continue
-		}
-		cells, err := s.measureSpread(c.driver)
+	t := s.table("A spread", "longest time without a worker, ms", "join", "planned leave", "`kill -9`, with a lease of 6 s")
+	for _, l := range s.languages() {
+		cells, err := s.measureSpread(l)
 		if err != nil {
-			s.fail(c.name, "a spread", err)
+			s.fail(l.name, "a spread", err)
 		}
-		t.add(c.name, cells...)
+		t.add(l.name, cells...)
 	}
 }
 
@@ -65,35 +84,38 @@ func (s *suite) driverCommand(driver string) ([]string, error) {
 	return replicas.Command(printed, driver)
 }
 
-// startReplicas starts processes that have not joined yet. They end with the service.
-func (s *suite) startReplicas(u setup, group *replicas.Group, driver string, count int) (*service, []*replicas.Replica, error) {
-	command, err := s.driverCommand(driver)
-	if err != nil {
-		return nil, nil, err
-	}
-	v, err := s.start(u)
-	if err != nil {
-		return nil, nil, err
-	}
-	group.Addrs, group.Interval = v.addrs, election.DefaultInterval
+// newGroup returns a spread with the default options. Its processes end with the service.
+func (v *service) newGroup(name string, keys int) *replicas.Group {
+	group := &replicas.Group{Name: name, Addrs: v.addrs, Keys: keys, Lease: client.DefaultLease, Interval: election.DefaultInterval}
 	v.closers = append(v.closers, group.Close)
-
-	all := make([]*replicas.Replica, count)
-	for i := range all {
-		all[i], err = group.Start(fmt.Sprint(driver, " ", i), command)
-		if err != nil {
-			return nil, nil, err
-		}
-	}
-	return v, all, nil
+	return group
 }
 
+// start starts processes that have not joined yet.
+func (l language) start(group *replicas.Group, count int) (all []*replicas.Replica, err error) {
+	all = make([]*replicas.Replica, count)
+	for i := range all {
+		all[i], err = group.Start(fmt.Sprint(l.driver, " ", i), l.command)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// spreadCluster takes the role back soon after a restart.
+var spreadCluster = setup{name: "a spread", product: caddylock, replication: "quorum", options: []string{"failback_delay 1s"}}
+
 // measureSpread returns the cells of one language. Three replicas stay, and a fourth comes and goes.
-func (s *suite) measureSpread(driver string) (cells []string, err error) {
+func (s *suite) measureSpread(l language) (cells []string, err error) {
 	defer s.stopServices()
-	cluster := setup{name: "a spread", product: caddylock, replication: "quorum", options: []string{"failback_delay 1s"}}
-	group := &replicas.Group{Keys: 16, Lease: spreadLease}
-	v, all, err := s.startReplicas(cluster, group, driver, 4)
+	v, err := s.start(spreadCluster)
+	if err != nil {
+		return nil, err
+	}
+	group := v.newGroup("outbox", spreadKeys)
+	group.Lease = spreadLease
+	all, err := l.start(group, 4)
 	if err != nil {
 		return nil, err
 	}
@@ -123,50 +145,39 @@ func (s *suite) measureSpread(driver string) (cells []string, err error) {
 	for _, gap := range []time.Duration{join, leave, settle(nil).LongestGap} {
 		cells = append(cells, short(float64(gap.Milliseconds())))
 	}
-
-	// A lock that a takeover has harmed is lost within its lease.
-	for _, takeOver := range []event{s.restartUntilActive, killActive} {
-		takeoverErr := takeOver(s.ctx, v)
-		sleep(s.ctx, group.Lease+2*group.Interval)
-		cells = append(cells, strconv.Itoa(settle(takeoverErr).Moves))
-	}
 	if err != nil {
 		return nil, err
 	}
 	return cells, nil
 }
 
-// restartUntilActive restarts the active node, and waits until its successor has handed the role back.
-func (s *suite) restartUntilActive(ctx context.Context, v *service) error {
-	restarted, _, err := restartActive(s, v)
-	if err != nil {
-		return err
-	}
-	return restarted.await(ctx, func(context.Context) error {
-		if v.trouble()[restarted].takeovers == 0 {
-			return errors.New("the restarted node is not active again")
-		}
-		return nil
-	})
-}
-
-// largeSpread measures the greatest spread on many replicas in Go, with the default options.
+// largeSpread measures the greatest spread on many replicas in Go, with the default options. Each turn has new
+// processes, because the phases of their polls decide how often the server wakes.
 func (s *suite) largeSpread() {
-	if s.against != "" {
-		return
-	}
 	name := fmt.Sprintf("%d keys on %d replicas", client.MaxMembers, manyReplicas)
-	cells, err := s.measureLargeSpread()
+	command, err := s.driverCommand("go")
 	if err != nil {
 		s.fail(name, "a spread", err)
+		return
 	}
-	s.table("A large spread", "", "all join at once: even after, s", "longest time without a worker, ms",
-		"idle: ms of the server's CPU a second").add(name, cells...)
+
+	e := s.freshEntrant(lockServer(name), s.fewRounds(), func(v *service) (sample, error) {
+		return s.measureLargeSpread(v, language{driver: "go", command: command})
+	})
+	s.alternate("at rest", e)
+	s.table("A large spread", "", "all join at once: even after, s", "longest time without a worker, ms", "at rest: % of a core for the server").
+		add(name, short(e.median(evenAfter)), short(e.median(longestGap)), short(e.median(corePct)))
 }
 
-func (s *suite) measureLargeSpread() (cells []string, err error) {
-	group := &replicas.Group{Keys: client.MaxMembers, Lease: client.DefaultLease}
-	v, all, err := s.startReplicas(lockServer("a large spread"), group, "go", manyReplicas)
+// No run fails for these figures, because the replicas' processes decide them.
+const (
+	evenAfter  metric = "s until the loads are even"
+	longestGap metric = "ms without a worker"
+)
+
+func (s *suite) measureLargeSpread(v *service, l language) (sample, error) {
+	group := v.newGroup("outbox", client.MaxMembers)
+	all, err := l.start(group, manyReplicas)
 	if err != nil {
 		return nil, err
 	}
@@ -181,17 +192,15 @@ func (s *suite) measureLargeSpread() (cells []string, err error) {
 	}
 
 	sleep(s.ctx, 2*group.Interval)
-	before, beforeErr := v.cpuTime()
-	sleep(s.ctx, spreadIdleTime)
-	after, afterErr := v.cpuTime()
-	// The loads can be even before each replica has its own share, so keys may have moved once more.
-	late, err := group.Settle(s.ctx)
-	if err := errors.Join(beforeErr, afterErr, err); err != nil {
+	percent, err := idlePercent(s.ctx, v.cpuTime, restTurn, 1)
+	if err != nil {
 		return nil, err
 	}
-	return []string{
-		short(max(burst.Finished.Sub(began), late.Finished.Sub(began)).Seconds()),
-		short(float64(max(burst.LongestGap, late.LongestGap).Milliseconds())),
-		short(1000 * (after - before).Seconds() / spreadIdleTime.Seconds()),
-	}, nil
+	// The loads can be even before each replica has its own share, so keys may have moved once more.
+	late, err := group.Settle(s.ctx)
+	return sample{
+		evenAfter:  max(burst.Finished.Sub(began), late.Finished.Sub(began)).Seconds(),
+		longestGap: float64(max(burst.LongestGap, late.LongestGap).Milliseconds()),
+		corePct:    percent,
+	}, err
 }

@@ -3,4 +3,5 @@
 package main
 
 func (*suite) spread()      {}
+func (*suite) sickSpread()  {}
 func (*suite) largeSpread() {}

@@ -76,9 +76,13 @@ func (r *Replica) Join() {
 	for i := range keys {
 		keys[i] = r.group.Key(i)
 	}
+	command := fmt.Sprintf("spread group=%s keys=%s lease=%d interval=%d",
+		r.group.Name, strings.Join(keys, ","), r.group.Lease.Milliseconds(), r.group.Interval.Milliseconds())
+	if r.Hangs {
+		command += " stubborn=true"
+	}
 	r.member = true
-	r.spread = r.send(fmt.Sprintf("spread group=%s keys=%s lease=%d interval=%d stubborn=%t",
-		r.group.Name, strings.Join(keys, ","), r.group.Lease.Milliseconds(), r.group.Interval.Milliseconds(), r.Hangs))
+	r.spread = r.send(command)
 }
 
 // Pid returns the ID of the process.
