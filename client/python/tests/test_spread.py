@@ -1,5 +1,6 @@
 """The rules of a spread, which are the same with threads and asyncio."""
 
+import logging
 import random
 import sys
 from collections.abc import Iterator
@@ -170,6 +171,14 @@ def test_a_stop_ends_the_pause_outside_the_group(group: Group) -> None:
     replica = stepped_aside(group, on_error=lengthen_the_pause)
     replica.stop()
     assert replica.outcome.result() is None
+
+
+def test_a_stuck_key_is_printed_although_logging_is_not_configured(
+    group: Group, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(logging.root, "handlers", [])
+    stepped_aside(group, on_error=None)
+    assert "the work on 'a' has lost its lock but still runs" in capsys.readouterr().err
 
 
 def test_a_handler_that_raises_at_a_stuck_key_ends_the_replica(group: Group) -> None:

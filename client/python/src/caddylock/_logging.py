@@ -7,7 +7,7 @@ from collections.abc import Generator
 from contextlib import contextmanager, suppress
 
 _log = logging.getLogger("caddylock")
-unprotected = _log.getChild("unprotected")  # warns of work that outlives its block
+unprotected = _log.getChild("unprotected")  # warns of work that outlives its block or its lock
 unmonitored = _log.getChild("unmonitored")  # warns of a job that may raise no alert
 
 

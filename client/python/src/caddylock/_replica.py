@@ -28,7 +28,7 @@ from ._cancellation import Cancellation
 from ._core.queries import Rank
 from ._errors import AcquireCancelled, ClientClosed, LockError, Refused
 from ._io.looped import start
-from ._logging import reporting
+from ._logging import reporting, unprotected
 from ._sync import Client, Lock, _run_until_cancelled
 from .election import (
     AsyncElection,
@@ -138,7 +138,9 @@ class _Replica(Generic[_E]):
         if self._failure is not None:
             raise self._failure
 
-    def _report(self, error: Exception, failed_key: str | None = None) -> None:
+    def _report(
+        self, error: Exception, failed_key: str | None = None, log: logging.Logger = _log
+    ) -> None:
         """Pass on an error that the replica outlives. `failed_key` is the key of failed work."""
         if handler := self._spread._on_error:
             try:
@@ -148,10 +150,10 @@ class _Replica(Generic[_E]):
                 self._end(failure)
         elif failed_key:
             with reporting():
-                _log.error("the work on %r failed", failed_key, exc_info=error)
+                log.error("the work on %r failed", failed_key, exc_info=error)
         else:
             with reporting():
-                _log.warning(
+                log.warning(
                     "the spread for %r goes on after an error: %s", self._spread._key, error
                 )
 
@@ -202,7 +204,8 @@ class _Replica(Generic[_E]):
             if not taker.reported_stuck and not self._stop.cancelled:
                 taker.reported_stuck = True
                 problem = f"the work on {key!r} has lost its lock but still runs"
-                self._report(LockError(f"{problem}, so the replica steps aside until it returns"))
+                error = LockError(f"{problem}, so the replica steps aside until it returns")
+                self._report(error, log=unprotected)
 
     def _match_share(self) -> None:
         share = self._share
