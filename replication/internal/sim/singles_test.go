@@ -110,7 +110,7 @@ func (u union) unite(s *story) {
 			s.do(name + " " + u.how)
 		}
 		if u.imported {
-			s.do("the manifest of " + name + " is removed")
+			s.do("the files of " + name + " are from before the manifest")
 		}
 
 		h.options.Sync = u.mode == "sync"

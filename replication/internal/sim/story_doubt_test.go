@@ -13,11 +13,14 @@ func (s *story) journalIsEmptied(args []string) {
 	s.w.diskFailed = true
 }
 
-// manifestIsRemoved leaves the files that the releases before the manifest have written too.
-func (s *story) manifestIsRemoved(args []string) {
+// filesPrecedeTheManifest leaves the files that release 0.3 has written too. Without its note "served", a killed
+// node would rightly wait, because it has lost its manifest.
+func (s *story) filesPrecedeTheManifest(args []string) {
 	dir := s.node(args[0]).disk.journal
 	dir.Before(func(_, _ string) {})
-	_ = dir.Remove("manifest") // A new node has none.
+	if dir.Remove("manifest") == nil { // A new node has none.
+		dir.Put("served", nil)
+	}
 }
 
 func (s *story) expectDoubt(args []string) {

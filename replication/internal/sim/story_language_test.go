@@ -68,7 +68,7 @@ var steps = []struct {
 	{regexp.MustCompile(`^an operator cannot release (\S+) with (\$\w+) at (\w+)$`), (*story).operatorCannotRelease},
 	{regexp.MustCompile(`^the wall clock of (\w+) jumps by (\S+)$`), (*story).clockJumps},
 	{regexp.MustCompile(`^the journal of (\w+) is emptied$`), (*story).journalIsEmptied},
-	{regexp.MustCompile(`^the manifest of (\w+) is removed$`), (*story).manifestIsRemoved},
+	{regexp.MustCompile(`^the files of (\w+) are from before the manifest$`), (*story).filesPrecedeTheManifest},
 	{regexp.MustCompile(`^(\w+) (waits|serves|follows|is not) in doubt$`), (*story).expectDoubt},
 	{regexp.MustCompile(`^(\w+) reports a doubt of (\S+)$`), (*story).expectDoubtLength},
 	{regexp.MustCompile(`^an operator recovers (\w+)$`), (*story).operatorRecovers},
