@@ -123,7 +123,7 @@ func (p *prober) protocol() {
 		{"H compat.......... 4 " + accessToken},
 		{"H compat.......... 5 not-known-not-known-not-known"},
 		{"A 30/2 0 two", "A 30/* try two", "A 30/* try two", "A 30 try two", "A 30/0 0 two", "A 30/x 0 two", "K 0 who nobody"},
-		{"K 0 ready -", "K 0 who/2 nobody", "A 30 0 final", "K#10000000000000000000 TOKEN 0.001 final"},
+		{"K 0 ready -", "K 0 who/2 nobody", "A 30 0 final", "K+final TOKEN 0.001 final"},
 	} {
 		p.converse(conversation...)
 	}
