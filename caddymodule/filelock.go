@@ -88,7 +88,7 @@ var forWriting = flock.SetFlag(os.O_CREATE | os.O_RDWR)
 
 // lockID locks node.id if the node holds node.lock. It fails only if another process has that lock, because node.lock
 // suffices on a disk that cannot lock this file. It does nothing on Windows, where a lock would keep backups from
-// reading the ID, and where nobody can delete an open node.lock.
+// reading the ID, and where an open node.lock cannot be deleted.
 func (l *fileLock) lockID() error {
 	if runtime.GOOS == "windows" || !l.holdsPath() || l.holds(l.idPath) {
 		return nil

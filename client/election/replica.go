@@ -41,7 +41,7 @@ type replica struct {
 	takers []*taker
 	// working has the keys whose work has not returned, even if their locks are lost.
 	working map[string]bool
-	// stuck has those of them that a taker has had to give back, and whether the replica has reported that.
+	// stuck has the working keys that a taker has had to give back, and whether the replica has reported each.
 	stuck map[string]bool
 }
 
@@ -102,7 +102,7 @@ func (r *replica) followRank(ctx context.Context) error {
 }
 
 // stayOutside keeps the share of a replica that has stepped aside, until it must join again or has ended.
-// Without a member, nobody would take the keys beyond that share. After a lasting refusal, the replica could
+// Without a member, the keys beyond that share would stay free. After a lasting refusal, the replica could
 // not learn whether a member is left.
 func (r *replica) stayOutside() {
 	for r.membership.pause(r.ctx); r.ctx.Err() == nil; r.membership.pause(r.ctx) {

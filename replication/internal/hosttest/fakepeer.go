@@ -41,7 +41,7 @@ func (p *FakePeer) SendFrame(t *testing.T, frame []byte) {
 	}
 }
 
-// SendControl sends a control message. A heartbeat without a mark gets that of the tests' secret.
+// SendControl sends a control message. It marks an unmarked heartbeat with the tests' secret.
 func (p *FakePeer) SendControl(t *testing.T, message any) {
 	t.Helper()
 	if m, ok := message.(role.Message); ok {

@@ -112,7 +112,7 @@ func standingAmong(members []member, token uint64, connAge time.Duration) standi
 	}
 
 	// Each crash explains only one newcomer. The others come from a deploy, and must count, or the last old
-	// replica would get nearly all keys. If only newcomers are left, somebody has to work.
+	// replica would get nearly all keys. If only newcomers are left, they all count.
 	newcomers := slices.Concat(namesakes, strangers)
 	restarts := newcomers[:min(away, len(newcomers))]
 	if len(newcomers) == len(members)-away {

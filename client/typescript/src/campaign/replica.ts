@@ -136,7 +136,7 @@ export class Replica {
 
   /**
    * Keeps the share of a replica that has stepped aside, until it must join again or has ended.
-   * Without a member, nobody would take the keys beyond that share. After a lasting refusal, the
+   * Without a member, the keys beyond that share would stay free. After a lasting refusal, the
    * replica could not learn whether a member is left.
    */
   async #stayOutside(): Promise<void> {
