@@ -123,7 +123,7 @@ type Totals struct {
 	Expired  uint64 `json:"expired"`
 	TimedOut uint64 `json:"timed_out"`
 	Refused  uint64 `json:"refused"`
-	// Waited is the total waiting time of all granted acquires, except those of candidates.
+	// Waited is the total waiting time of all granted acquires. A candidate's wait does not count.
 	Waited Seconds `json:"waited"`
 }
 
