@@ -58,10 +58,13 @@ test_in_sandbox() {
 	go -C packaging/check test -count=1 -v -timeout 40m -exec "'$sandbox/$1' '$images/amd64'" "./$2" "${@:3}"
 }
 
+# Vet for other systems. The step "lint" of .ci/run has linux/amd64. Both Macs have the same files and the same
+# system calls, and "publishing" builds the programs for each.
 step_targets() {
 	local target targets
 	read -ra targets < <(sed -n 's/^TARGETS=(\(.*\))$/\1/p' packaging/release.sh)
 	for target in "${targets[@]}"; do
+		[[ $target != linux/amd64 && $target != darwin/amd64 ]] || continue
 		echo "-- $target"
 		compile_for "$target"
 		go vet ./...
