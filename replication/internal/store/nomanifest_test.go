@@ -1,6 +1,7 @@
 package store_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -94,6 +95,26 @@ func TestKilledNodeOfAReleaseWithoutAManifestServesAtOnce(t *testing.T) {
 			h := images[commit+"/journal"].host(t).start()
 			if held, _ := h.Count(); held == 0 || h.Node.Status().Doubt.Waits() {
 				t.Errorf("got %d locks and the doubt %+v, want locks and no wait", held, h.Node.Status().Doubt)
+			}
+		})
+	}
+}
+
+// The storage cannot take the bound that would outdate the state file, so only the manifest knows that the node went on.
+func TestStateFileFromBeforeAStartOnAFullDiskDoesNotMakeUpForAMissingManifest(t *testing.T) {
+	t.Parallel()
+	for _, fault := range []string{"no manifest", "no directory"} {
+		hosttest.BubbleRun(t, fault, func(t *testing.T) {
+			h := newJournalHost(t, replication.JournalOn).start()
+			h.tryToAcquire("long")
+			h.MustStop()
+			h.fillDiskBeforeTheStart()
+			h.start().Connect().Acquire("20", "new")
+
+			next := h.image().host(t)
+			faults[fault](next)
+			if guarded := next.start().guardedKeys(); !slices.Contains(guarded, "new") {
+				t.Errorf("the next start guards only %q, so it would grant a held key", guarded)
 			}
 		})
 	}
