@@ -53,6 +53,8 @@ type Store struct {
 	hasStateFile, hasUnsavedNote bool
 	// hasCopiedState reports whether the start has found an unreadable state file, and has copied it.
 	hasCopiedState bool
+	// startedFromJournal reports whether a whole journal had the locks, so that the state file is only a second copy.
+	startedFromJournal bool
 }
 
 // place is a storage, and the prefix of this node's keys in it.
@@ -140,6 +142,10 @@ func (s *Store) Activate(ctx context.Context, generation uint64) {
 	}
 	written := s.writeManifest()
 	if written {
+		// No greater bound outdates the state file, so a start that has lost the manifest would go back to it.
+		if storeErr != nil && s.startedFromJournal && s.hasStateFile {
+			s.hasStateFile = s.deleteState(ctx) != nil
+		}
 		return
 	}
 
