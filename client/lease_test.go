@@ -354,3 +354,57 @@ func TestAcquireStartsOverAfterFourLateGrantsButNotAfterFive(t *testing.T) {
 		})
 	}
 }
+
+// Each renewal is due before the last one is answered.
+func TestLeaseThatCoversTwoRoundTripsIsKept(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for lease, margin := range map[time.Duration]time.Duration{610 * ms: 0, 800 * ms: 0, 1000 * ms: 250 * ms, 1200 * ms: 300 * ms} {
+		t.Run(lease.String(), func(t *testing.T) {
+			withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+				for _, l := range fx.openLinks(nodeA) {
+					l.down.setDelay(300 * ms)
+				}
+				err := c.Do(t.Context(), "k", func(ctx context.Context) error {
+					time.Sleep(20 * time.Second)
+					return client.Check(ctx)
+				}, client.WithLease(lease), client.WithMargin(margin))
+				checkEqual(t, "error", err, nil)
+				checkEqual(t, "failed renewals", c.Stats().RenewalFailures, 0)
+			})
+		})
+	}
+}
+
+// The rival is always in the queue, so each grant needs a confirmation.
+func TestWaiterWhoseLeaseCoversTwoRoundTripsGetsABusyKey(t *testing.T) {
+	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+		for _, l := range fx.openLinks(nodeA) {
+			l.down.setDelay(300 * time.Millisecond)
+		}
+		rival, stopped := fx.client([]string{nodeA}), make(chan struct{})
+		ctx, stop := context.WithCancel(t.Context())
+		go func() {
+			defer close(stopped)
+			for ctx.Err() == nil {
+				_ = rival.Do(ctx, "k", func(context.Context) error { time.Sleep(2 * time.Second); return nil })
+			}
+		}()
+		synctest.Wait()
+
+		err := c.Do(fx.timeout(time.Minute), "k", client.Check, client.WithLease(time.Second), client.WithMargin(250*time.Millisecond))
+		checkEqual(t, "error", err, nil)
+		stop()
+		<-stopped
+	})
+}
+
+func TestErrorOfAShortLeaseNamesItsMargin(t *testing.T) {
+	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+		for _, l := range fx.openLinks(nodeA) {
+			l.down.setDelay(200 * time.Millisecond)
+		}
+		_, err := c.Acquire(t.Context(), "k", client.WithLease(500*time.Millisecond), client.WithMargin(125*time.Millisecond))
+		checkSays(t, err, "a margin of 125ms")
+	})
+}
