@@ -141,6 +141,9 @@ func (l *Lock) confirm(ctx context.Context) (held bool) {
 
 // untilDue returns the time until the next renewal or the loss, whichever comes first.
 func (l *Lock) untilDue() time.Duration {
+	if l.isTickRenewing() {
+		return time.Duration(l.lostAt() - l.client.now())
+	}
 	return time.Duration(min(l.renewAt, l.lostAt()) - l.client.now())
 }
 

@@ -24,6 +24,18 @@ type renewals struct {
 	renewalErr error
 	// confirmed reports whether a renewal has succeeded. It is guarded by Lock.mu.
 	confirmed bool
+	// byTick reports whether a tick is renewing the lock. It is guarded by Lock.mu.
+	byTick bool
+}
+
+// isTickRenewing and prepareRenewals need l.mu.
+
+func (l *Lock) isTickRenewing() bool { return l.renewals != nil && l.byTick }
+
+func (l *Lock) prepareRenewals() {
+	if l.renewals == nil {
+		l.renewals = &renewals{renewing: make(chan struct{}, 1)}
+	}
 }
 
 // renewal is what a renewal asks for. A limit, as in wire.Request, raises the lock's limit.
@@ -34,20 +46,26 @@ type renewal struct {
 
 // tick renews or expires the lock. It runs in the goroutine of the lock's timer.
 func (l *Lock) tick() {
-	for l.Err() == nil && l.checkDue() {
+	for l.Err() == nil && l.claimRenewal() {
 		l.renewOnSchedule()
+		l.mu.Lock()
+		l.byTick = false
+		l.mu.Unlock()
 	}
 }
 
-// checkDue reports whether a renewal is due. If not, it resets the lock's timer.
-func (l *Lock) checkDue() bool {
+// claimRenewal reports whether a renewal is due that no other tick has begun. It resets the lock's
+// timer, which ends the lock if that renewal takes too long.
+func (l *Lock) claimRenewal() (isDue bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.client.now() >= l.renewAt {
-		return true
+	isDue = !l.isTickRenewing() && l.client.now() >= l.renewAt
+	if isDue {
+		l.prepareRenewals()
+		l.byTick = true
 	}
 	l.setTimerLocked()
-	return false
+	return isDue
 }
 
 // renewOnSchedule performs an automatic renewal. The lock is lost only if the server reports it as
@@ -56,9 +74,7 @@ func (l *Lock) renewOnSchedule() {
 	c := l.client
 	c.inflight.Add(1) // Unlike beginOp, this lets renewals continue while Close waits for the work.
 	defer c.endOp()
-	ctx, cancel := l.untilLost(l.Context())
-	defer cancel()
-	err := l.renew(ctx, renewal{})
+	err := l.renew(l.Context(), renewal{})
 	switch {
 	case err == nil:
 		c.count.renewed.Add(1)
@@ -274,9 +290,7 @@ func (l *Lock) noteUnanswered(ic *idempotentCall) {
 // beginRenewal acquires the semaphore l.renewing.
 func (l *Lock) beginRenewal(ctx context.Context) error {
 	l.mu.Lock()
-	if l.renewals == nil {
-		l.renewals = &renewals{renewing: make(chan struct{}, 1)}
-	}
+	l.prepareRenewals()
 	renewing := l.renewing
 	l.mu.Unlock()
 	select {
