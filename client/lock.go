@@ -102,15 +102,15 @@ func (a *acquisition) newLock(ctx context.Context, res *result, owner *identity,
 //
 // The two are far apart if the acquire waited on a quiet connection. The lock is then renewed at
 // once to get an exact deadline, even without autoRenew. Until then, the client guesses that at
-// least half of the lease remains. An acquire that could not wait needs no guess, because the
-// server decided it on arrival.
+// least half of the time until the loss remains. An acquire that could not wait needs no guess,
+// because the server decided it on arrival.
 //
 // A grant that took over half of the time until the loss counts as a guess too, because a renewal
 // that is as slow would come too late.
 func (l *Lock) startLease(lease time.Duration, earliest, latest int64, waited bool) {
 	start := earliest
-	if waited && latest-earliest > int64(lease-l.marginOf(lease))/2 {
-		start, l.deadlineGuessed = max(earliest, latest-int64(lease/2)), true
+	if half := int64(lease-l.marginOf(lease)) / 2; waited && latest-earliest > half {
+		start, l.deadlineGuessed = latest-half, true
 	}
 	l.applyExpiry(l.expiryOf(start, lease))
 
