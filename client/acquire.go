@@ -95,7 +95,7 @@ func (c *Client) acquireConfirmed(ctx context.Context, key string, o lockOptions
 			return nil, err
 		}
 		if late.count == maxLateGrants {
-			return nil, late.tooShort(o.lease)
+			return nil, late.tooShort(o.lease, o.margin)
 		}
 		began := c.now()
 		if l, err := c.acquireOnce(ctx, key, o, began, &late); err != errUnconfirmed {
@@ -122,10 +122,14 @@ func (g *lateGrants) add(res *result) {
 	g.count++
 }
 
-func (g *lateGrants) tooShort(lease time.Duration) error {
+func (g *lateGrants) tooShort(lease, margin time.Duration) error {
+	terms := lease.String()
+	if margin > 0 {
+		terms += ", less a margin of " + margin.String() + ","
+	}
 	roundTrip := (g.roundTrip + time.Millisecond - 1).Truncate(time.Millisecond)
 	return fmt.Errorf("%w: the lease of %s ran out %d times in a row before a server confirmed it, at a round trip of up to %s; use a longer lease",
-		ErrLeaseTooShort, lease, g.count, roundTrip)
+		ErrLeaseTooShort, terms, g.count, roundTrip)
 }
 
 // acquireOnce runs one acquire and the confirmation of its grant as one operation.
