@@ -200,3 +200,16 @@ func TestRotationWithRenewedFilesCostsNoLock(t *testing.T) {
 	wantReconnect(witness)
 	must(t, held.Release(t.Context()))
 }
+
+func TestCAThatLeavesOneOfTwoPoliciesEndsItsConnections(t *testing.T) {
+	effort.SkipIfQuick(t)
+	m := newMutualTLS(t)
+	config := func(ca *authority) string {
+		named := "connection_policy {\nmatch {\nsni " + serverName + "\n}\nclient_auth {\ntrust_pool file " + ca.certFile() + "\n}\n}\n"
+		return m.with("", strings.Replace(trusting(m.addr, m.clients), "tls {\n", "tls {\n"+named, 1))
+	}
+	run(t, config(m.clients))
+	open := m.connect(m.clients.issue("backup"))
+	mustLoad(t, config(newAuthority(t)))
+	open.ExpectLines("M - ")
+}

@@ -36,8 +36,10 @@ func TestListenerIsComparedWithItsOwnSuccessor(t *testing.T) {
 		"the listener moves":                  {":1=a :2=b", ":3=a :2=b", false},
 		"both listeners move":                 {":1=a :2=b", ":3=a :4=b", false},
 		"it is deleted, and another keeps it": {":1=a :2=a", ":2=a", false},
+		"a second policy gets the CA":         {":1=a", ":1=aa", false},
 		"no known handler has trusted it":     {":1=", ":1=", false},
 
+		"one of its two policies loses the CA":    {":1=aa", ":1=ba", true},
 		"the CA is replaced":                      {":1=a", ":1=b", true},
 		"client_auth is deleted":                  {":1=a", ":1=", true},
 		"another listener keeps the CA":           {":1=a :2=a", ":1=b :2=a", true},
