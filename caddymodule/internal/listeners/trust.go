@@ -22,10 +22,18 @@ type ClientCAs struct {
 // has none of them, the listener has moved to a new address. If there is no new one either, it was deleted, and
 // its connections last as long as any listener trusts their CA.
 func HasDropped(earlier, later []ClientCAs, listen []caddy.NetworkAddress, ca *x509.Certificate) bool {
-	trusts := func(l ClientCAs) bool { return slices.ContainsFunc(l.Pools, func(t *Trust) bool { return t.has(ca) }) }
-	if !slices.ContainsFunc(earlier, trusts) {
+	if !slices.ContainsFunc(earlier, func(l ClientCAs) bool { return l.poolsWith(ca) > 0 }) {
 		return false // A handler that this package does not know has verified the client.
 	}
+
+	// A connection does not tell which TLS policy has accepted it, so the CA must stay in as many.
+	needed := 1
+	for _, l := range earlier {
+		if l.listensOnAny(listen) {
+			needed = max(needed, l.poolsWith(ca))
+		}
+	}
+	trusts := func(l ClientCAs) bool { return l.poolsWith(ca) >= needed }
 
 	var same, added []ClientCAs
 	for _, l := range later {
@@ -43,7 +51,16 @@ func HasDropped(earlier, later []ClientCAs, listen []caddy.NetworkAddress, ca *x
 	case len(added) > 0:
 		return !slices.ContainsFunc(added, trusts)
 	}
-	return !slices.ContainsFunc(later, trusts)
+	return !slices.ContainsFunc(later, func(l ClientCAs) bool { return l.poolsWith(ca) > 0 })
+}
+
+func (l ClientCAs) poolsWith(ca *x509.Certificate) (count int) {
+	for _, pool := range l.Pools {
+		if pool.has(ca) {
+			count++
+		}
+	}
+	return count
 }
 
 func (l ClientCAs) listensOnAny(addrs []caddy.NetworkAddress) bool {
