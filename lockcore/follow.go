@@ -103,8 +103,8 @@ func (t *Table) FollowQueue(now Instant, w *Waiting) error {
 	if waiting == nil {
 		waiting = t.restoreWaiter(now, l, w, endlessGrace)
 	}
-	waiting.lease, waiting.waitEnd, waiting.graceEnd = w.Lease, now.Add(w.Left), endlessGrace
-	t.setWaitDeadline(waiting)
+	waiting.lease, waiting.graceEnd = w.Lease, endlessGrace
+	t.setWait(now, waiting, w.Left)
 	return nil
 }
 

@@ -223,13 +223,17 @@ func (t *Table) Contended(now Instant, from int, visit func(*Seen)) (next int) {
 	}
 	for left := scanBudget; last >= 0 && left > 0; last-- {
 		q := t.queues[last]
-		left -= 1 + q.size()
-		waiters, since := q.count(func(w *waiter) bool { return !t.isCandidate(now, w) })
-		if waiters > 0 {
-			s := t.describe(now, q.lock)
+		left -= t.describeCost(q.lock)
+		s := t.describe(now, q.lock)
+		if q.hadCandidate {
+			left -= q.size()
+			waiters, since := q.count(func(w *waiter) bool { return !t.isCandidate(now, w) })
+			if waiters == 0 {
+				continue
+			}
 			s.Waiters, s.Waited = waiters, t.ageTime(now).Since(since)
-			visit(&s)
 		}
+		visit(&s)
 	}
 	return last
 }

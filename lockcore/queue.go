@@ -26,6 +26,9 @@ type queue struct {
 	// places counts the waiters by identity. It is nil until the queue is nearly full.
 	places map[string]int
 
+	// hadCandidate reports whether a candidate has ever waited here. Only then must a count visit the waiters.
+	hadCandidate bool
+
 	lock *lock
 }
 

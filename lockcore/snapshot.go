@@ -156,8 +156,8 @@ func (t *Table) RestoreWaiting(now Instant, w *Waiting) error {
 		return ErrWaitsTwice
 	}
 	restored := t.restoreWaiter(now, l, w, t.graceEnd(now))
-	restored.lease, restored.waitEnd = w.Lease, now.Add(w.Left)
-	t.setWaitDeadline(restored)
+	restored.lease = w.Lease
+	t.setWait(now, restored, w.Left)
 	return nil
 }
 

@@ -109,12 +109,20 @@ func (t *Table) startWait(now Instant, w *waiter, a *Acquire) {
 	}
 
 	w.lease = a.Lease
-	w.waitEnd = now.Add(a.Wait)
-	t.setWaitDeadline(w)
+	t.setWait(now, w, a.Wait)
 	t.emit(Effect{
 		Kind: Queued, Owner: w.owner, Acquire: w.tag, Key: t.key(t.lockOf(w)), Lease: a.Lease, Wait: a.Wait,
 		Limit: w.limit,
 	})
+}
+
+// setWait lets a wait end so long after now.
+func (t *Table) setWait(now Instant, w *waiter, left time.Duration) {
+	w.waitEnd = now.Add(left)
+	t.setWaitDeadline(w)
+	if t.isCandidate(now, w) {
+		t.queue(t.lockOf(w)).hadCandidate = true
+	}
 }
 
 // resumeWaiter handles the resend of a queued acquire. The waiter keeps its place, gains the

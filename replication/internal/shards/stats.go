@@ -121,7 +121,7 @@ type Stats struct {
 	LongestWait                       time.Duration
 }
 
-// Stats sums up the shards. It visits every waiter.
+// Stats sums up the shards. It visits every key with waiters.
 func (set *Set) Stats() (stats Stats) {
 	set.each(func(s *Shard) {
 		stats.Tally.add(&s.tally)
