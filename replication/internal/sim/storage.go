@@ -73,12 +73,14 @@ func (s *storage) setFull(full bool) {
 
 func (s *storage) noteFault(begins bool) {
 	s.lossy = s.lossy || begins
-	s.tampered = s.tampered || (begins && s.isBlank()) // The node could note nothing at all.
 	s.applyFaults()
 }
 
-// isBlank reports whether no node has stored a generation here.
-func (s *storage) isBlank() bool { return len(s.values.Files()) == 0 }
+// isBlank reports whether no node has stored a generation or a manifest here.
+func (s *storage) isBlank() bool {
+	_, hasManifest := s.journal.Files()["manifest"]
+	return len(s.values.Files()) == 0 && !hasManifest
+}
 
 func (s *storage) applyFaults() {
 	s.values.Repair()
