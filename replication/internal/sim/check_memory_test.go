@@ -94,6 +94,32 @@ func TestMemoryChecksCanFail(t *testing.T) {
 	}
 }
 
+func TestRestartMayLackOnlyWhatItsRunningAsyncStandbysLack(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		change  func(s *story)
+		has     bool
+		excused bool
+	}{
+		"the standby lacks the lock": {change: func(*story) {}, excused: true},
+		"the standby has it":         {change: func(*story) {}, has: true},
+		"the standby has ended":      {change: func(s *story) { s.do("b dies, then b starts") }},
+		"the disk was sound":         {change: func(s *story) { s.node("a").disk.lossy = false }},
+		"replies wait for standbys":  {change: func(s *story) { s.node("a").options.Sync = true }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStory(t, 1)
+			s.do("the cluster is a, b")
+			s.node("a").disk.lossy = true
+			s.w.noteCrash(s.running("a"))
+			c.change(s)
+			if got := s.w.excusesAsyncLoss(s.node("a"), func(*process) bool { return c.has }); got != c.excused {
+				t.Errorf("excused is %v, want %v", got, c.excused)
+			}
+		})
+	}
+}
+
 func TestErasedDiskExcusesOnlyTheLocksThatWentWithIt(t *testing.T) {
 	t.Parallel()
 	s := newStory(t, 1)

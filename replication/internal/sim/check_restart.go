@@ -24,6 +24,8 @@ type restartModel struct {
 	crashed          *process
 	crashedWith      *inventory
 	witnessedAtCrash []*witnessed
+	// standbysAtCrash are the other processes that ran then, and had known an active node.
+	standbysAtCrash []*process
 }
 
 type keyedAcquire struct {
@@ -90,6 +92,7 @@ func (w *world) noteCrash(p *process) {
 	r := &w.restartModel
 	r.crashed, r.crashedWith = p, takeInventory(p)
 	r.witnessedAtCrash = slices.DeleteFunc(slices.Clone(w.witness.locks), func(l *witnessed) bool { return !l.heldAt(p) })
+	r.standbysAtCrash = slices.DeleteFunc(w.processes(), func(other *process) bool { return other == p || !other.knewActive })
 }
 
 // checkOwnLocks checks a node that begins to serve. If it was the last to serve before its crash, it must have each
@@ -106,16 +109,30 @@ func (w *world) checkOwnLocks(p *process) {
 	for i, key := range keyNames {
 		for _, l := range w.holders[i] {
 			isLost := r.crashedWith.holders(key).has(l.token) && !inv.holders(key).has(l.token)
-			if isLost && w.reliesOn(l, key) {
+			has := func(standby *process) bool { return takeInventory(standby).holders(key).has(l.token) }
+			if isLost && w.reliesOn(l, key) && !w.excusesAsyncLoss(h, has) {
 				w.fail("journal-lossless", "%s serves without its token %d of %s, on which %s relies", h.name, l.token, key, l.c.name)
 			}
 		}
 	}
 	for _, l := range r.witnessedAtCrash {
-		if slices.Contains(w.witness.locks, l) && !l.heldAt(p) && w.now < l.askedAt+l.lease() {
+		isLost := slices.Contains(w.witness.locks, l) && !l.heldAt(p) && w.now < l.askedAt+l.lease()
+		if isLost && !w.excusesAsyncLoss(h, l.heldAt) {
 			w.fail("journal-lossless", "%s serves without %s, which it had at its crash", h.name, l)
 		}
 	}
+}
+
+// excusesAsyncLoss accepts the loss of a lock that a takeover would have lost too. The host's disk may have forgotten it,
+// and it has reached none of the standbys that have run ever since the crash. The host goes on from their copy.
+func (w *world) excusesAsyncLoss(h *host, has func(standby *process) bool) bool {
+	standbys := slices.DeleteFunc(slices.Clone(w.restartModel.standbysAtCrash), func(p *process) bool { return p.dead })
+	if h.options.Sync || !h.mayHaveForgotten() || len(standbys) == 0 || slices.ContainsFunc(standbys, has) {
+		return false
+	}
+
+	w.exempt(exemptUnreplicated)
+	return true
 }
 
 // reliesOn reports whether a client believes that it holds a lock which has not ended.

@@ -73,6 +73,6 @@ var poolCorpus = map[uint64]Options{
 	77133698563480: quorumWithPools,
 	// A node served in doubt from its older copy, with a lock that its stopped peer had released.
 	77133698565601: sharedWithPools,
-	// A node lost power on a full disk, and a standby that lacked its last grant ended its doubt.
+	// A node lost power on a full disk, and went on from an async standby that lacked its last grant.
 	113: sharedWithPools,
 }
