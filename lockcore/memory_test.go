@@ -42,31 +42,31 @@ func TestMemoryIsCounted(t *testing.T) {
 		count int
 		do    func(t *Table, i int)
 	}{
-		{"short keys", scaled(50_000), func(t *Table, i int) {
+		{"short keys", 50_000, func(t *Table, i int) {
 			t.Acquire(0, conn.acquire(fmt.Sprint("orders/", i), 0, time.Hour, 0))
 		}},
-		{"keys of 100 bytes", scaled(50_000), func(t *Table, i int) {
+		{"keys of 100 bytes", 50_000, func(t *Table, i int) {
 			t.Acquire(0, conn.acquire(fmt.Sprintf("%0100d", i), 0, time.Hour, 0))
 		}},
-		{"keys of 1 KiB", scaled(10_000), func(t *Table, i int) {
+		{"keys of 1 KiB", 10_000, func(t *Table, i int) {
 			t.Acquire(0, conn.acquire(fmt.Sprintf("%01024d", i), 0, time.Hour, 0))
 		}},
-		{"a client for each lock", scaled(50_000), func(t *Table, i int) {
+		{"a client for each lock", 50_000, func(t *Table, i int) {
 			t.Acquire(0, dial(fmt.Sprintf("client-%016d", i), fmt.Sprintf("10.0.0.1:%05d", i)).acquire(fmt.Sprint(i), 1, time.Hour, 0))
 		}},
-		{"readers of one key", scaled(50_000), func(t *Table, i int) {
+		{"readers of one key", 50_000, func(t *Table, i int) {
 			t.Acquire(0, named.share("k", uint64(i+1), Unlimited))
 		}},
-		{"a reader for each key", scaled(50_000), func(t *Table, i int) {
+		{"a reader for each key", 50_000, func(t *Table, i int) {
 			t.Acquire(0, named.share(fmt.Sprint(i), 1, Unlimited))
 		}},
-		{"waiters for one key", scaled(50_000), func(t *Table, i int) {
+		{"waiters for one key", 50_000, func(t *Table, i int) {
 			t.Acquire(0, conn.acquire("k", uint64(i+1), time.Hour, time.Hour))
 		}},
-		{"a client for each waiter", scaled(50_000), func(t *Table, i int) {
+		{"a client for each waiter", 50_000, func(t *Table, i int) {
 			t.Acquire(0, dial(fmt.Sprintf("client-%016d", i), fmt.Sprintf("10.0.0.1:%05d", i)).acquire("k", 1, time.Hour, time.Hour))
 		}},
-		{"a waiter for each key", scaled(50_000), func(t *Table, i int) {
+		{"a waiter for each key", 50_000, func(t *Table, i int) {
 			key := fmt.Sprint(i)
 			t.Acquire(0, conn.acquire(key, 1, time.Hour, 0))
 			t.Acquire(0, conn.acquire(key, 2, time.Hour, time.Hour))
