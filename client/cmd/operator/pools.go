@@ -20,6 +20,9 @@ const poolsHelp = `Shows how full each pool is, who has which member and for how
 disconnected, on which members jobs have failed, and who waits and why. With PREFIX, it
 shows the pools that have a member with that prefix.
 
+A disconnected holder need not be dead. A reservation has no connection, and nor has
+a holder that renews over HTTP.
+
 The server stores no pools. The active node knows one from its first caller until it
 has been unused for ten minutes, or for a day after a job has failed.
 
