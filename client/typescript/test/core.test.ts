@@ -79,7 +79,10 @@ test("an unanswered shorter renewal shortens the deadline", async () => {
   const stage = new Stage();
   const lock = await stage.client.acquire("k");
   stage.intercept = () => "";
-  await Promise.all([assert.rejects(lock.renew(2000), LockLostError), stage.clock.advance(2000)]);
+  const lost = assert.rejects(lock.renew(2000), LockLostError);
+  await stage.clock.advance(500);
+  assert.equal(lock.leaseLeft, 1500);
+  await Promise.all([lost, stage.clock.advance(1500)]);
 });
 
 test("a try whose grant arrives after its lease does not return a lock", async () => {

@@ -1,7 +1,8 @@
-// What the exit hook does with an unanswered cancellation. process.test.ts has real exits.
+// What the exit hook sends, in virtual time. process.test.ts has real exits.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { Lock } from "../src/index.js";
 import { Stage } from "./support/stage.js";
 
 const lease = 600_000;
@@ -71,3 +72,17 @@ for (const start of [0, 24.1]) {
     assert.deepEqual(stage.table.keys(), []);
   });
 }
+
+test("an abort listener that exits at the end of a callback frees the key", async () => {
+  const stage = new Stage();
+  const held = await new Promise((resolve) => {
+    const work = (lock: Lock) => {
+      lock.signal.onabort = () => {
+        exit(stage);
+        resolve(stage.table.keys());
+      };
+    };
+    stage.client.request("k", work).catch(() => {});
+  });
+  assert.deepEqual(held, []);
+});

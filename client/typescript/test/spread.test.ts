@@ -286,6 +286,17 @@ test("an onError that throws ends run, but not start", async () => {
   assert.equal(calls, 4);
 });
 
+test("an onError that throws after a failed poll leaves no key held", async () => {
+  const stage = newStage();
+  const member = new Member(stage.client, 2, { onError: () => assert.fail("no pager") });
+  const ended = assert.rejects(member.run, /no pager/);
+  await stage.clock.advance(0);
+  stage.intercept = (line) => (isPoll(line) ? NO_RANK["no rank"]?.(tagOf(line)) : undefined);
+  await stage.clock.advance(2 * INTERVAL);
+  assert.deepEqual([member.terms.length, stage.table.keys()], [2, []]);
+  await ended;
+});
+
 test("a handover and a stop are no failed jobs, although the work throws their reason", async () => {
   const stage = newStage();
   const spread = new Spread(stage.client, "g", shards(2), { onError: assert.ifError });
