@@ -128,6 +128,24 @@ class SpreadTest extends SpreadFixture {
   }
 
   @Test
+  void aLossThatCheckLockThrowsIsReportedOnce() throws Exception {
+    Spread spread = spread(locks, 1);
+    spread.start(
+        term -> {
+          workWithSlowCleanup(term);
+          CompletableFuture.runAsync(term::checkLock).join();
+        });
+    terms.take();
+    server.forceRelease("k0");
+    rival.acquire("k0");
+    server.advance(RENEWAL);
+    interrupts.take();
+    cleaned.countDown();
+    spread.stop();
+    assertThat(errors).singleElement().isInstanceOf(LockLostException.class);
+  }
+
+  @Test
   void aStopEndsAReplicaThatHasSteppedAside() throws Exception {
     Spread spread = spread(locks, 1);
     var outcome = spread.start(this::workWithSlowCleanup);
