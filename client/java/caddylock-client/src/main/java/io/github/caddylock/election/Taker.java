@@ -2,6 +2,7 @@ package io.github.caddylock.election;
 
 import io.github.caddylock.Lock;
 import io.github.caddylock.LockClientClosedException;
+import io.github.caddylock.LockLostException;
 import io.github.caddylock.internal.core.Reactor;
 import java.io.InterruptedIOException;
 import java.net.SocketTimeoutException;
@@ -126,7 +127,7 @@ final class Taker {
     try {
       replica.task.lead(term);
     } catch (Exception | Error e) {
-      boolean obeys = !term.isHeld() && isInterruption(e);
+      boolean obeys = !term.isHeld() && isInterruption(e, term);
       if (!obeys) {
         taskFailure = new ExecutionException("the work on \"" + term.key() + "\" failed: " + e, e);
         throw taskFailure; // The release then reports a failed job.
@@ -156,8 +157,11 @@ final class Taker {
     return stopped || replica.isStopped();
   }
 
-  /** Reports whether an exception only says that the task was told to stop. */
-  private static boolean isInterruption(Throwable e) {
+  /**
+   * Reports whether an exception only says that the task was told to stop. That includes the loss
+   * of its own lock, which the release reports.
+   */
+  private static boolean isInterruption(Throwable e, Term term) {
     return Stream.iterate(e, Objects::nonNull, Throwable::getCause)
         .limit(MAX_CAUSES)
         .anyMatch(
@@ -167,6 +171,7 @@ final class Taker {
                     || cause instanceof FileLockInterruptionException
                     || cause instanceof CancellationException
                     || cause instanceof LockClientClosedException
+                    || (cause instanceof LockLostException lost && lost.token() == term.token())
                     || (cause instanceof InterruptedIOException
                         && !(cause instanceof SocketTimeoutException)));
   }
