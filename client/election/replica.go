@@ -85,7 +85,8 @@ func (r *replica) run() error {
 // followRank polls once in each interval, until the membership's context ends or the replica steps aside.
 //
 // The shares add up to the number of keys, so only this replica has room for a key that is stuck here. When
-// it leaves the group, the shares of the others grow, and one of them takes that key.
+// it leaves the group, the shares of the others grow, and one of them takes that key. It reports the key only
+// after it has left, because the error handler may be slow.
 func (r *replica) followRank(ctx context.Context) error {
 	r.memberToken = client.TokenFrom(ctx)
 	for ; ctx.Err() == nil; r.membership.pause(ctx) {
@@ -93,8 +94,9 @@ func (r *replica) followRank(ctx context.Context) error {
 		if errors.Is(err, client.ErrClosed) {
 			<-ctx.Done() // Close is about to end it.
 		}
-		if rank > 0 && members > 1 && r.hasStuckKey() {
+		if hasPeer := rank > 0 && members > 1; !hasPeer {
 			r.reportStuckKeys()
+		} else if r.hasStuckKey() {
 			break
 		}
 	}
@@ -105,13 +107,17 @@ func (r *replica) followRank(ctx context.Context) error {
 // Without a member, the keys beyond that share would stay free. After a lasting refusal, the replica could
 // not learn whether a member is left.
 func (r *replica) stayOutside() {
-	for r.membership.pause(r.ctx); r.ctx.Err() == nil; r.membership.pause(r.ctx) {
+	for r.ctx.Err() == nil {
+		r.reportStuckKeys()
+		r.membership.pause(r.ctx)
+		if r.ctx.Err() != nil {
+			return
+		}
 		_, members, err := r.poll(r.ctx)
 		groupIsEmpty := err == nil && members == 0
 		if !r.hasStuckKey() || groupIsEmpty || isLasting(err) {
 			return
 		}
-		r.reportStuckKeys()
 	}
 }
 
@@ -159,7 +165,7 @@ func (r *replica) reportStuckKeys() {
 
 	for _, key := range keys {
 		r.report("the replica has a stuck key",
-			fmt.Errorf("the work on %q has lost its lock but still runs, so the replica steps aside until it returns", key))
+			fmt.Errorf("the work on %q has lost its lock but still runs, so the replica steps aside for any other until that work returns", key))
 	}
 }
 

@@ -251,14 +251,16 @@ func TestReplicaGivesBackAKeyOnWhichItsEarlierWorkStillRuns(t *testing.T) {
 		r := runReplica(t, locks, shards(1), slowToStop)
 		server.Lose("shard/0")
 		time.Sleep(30*time.Second + election.DefaultInterval/2)
-		r.wantState(t, 1, 1, 0)
+		if err := r.wantState(t, 1, 1, 1)[0]; !strings.Contains(err.Error(), `"shard/0" has lost`) {
+			t.Errorf("%q does not name the stuck key", err)
+		}
 		wantHolders(t, server, "shard/0", 0)
 		if grants := locks.Stats().Acquired; grants < 30 {
 			t.Errorf("the client has had %d grants, want one in each interval", grants)
 		}
 
 		time.Sleep(time.Minute)
-		want(t, r.wantState(t, 1, 2, 1)[0], client.ErrLost)
+		want(t, r.wantState(t, 1, 2, 2)[1], client.ErrLost)
 	})
 }
 

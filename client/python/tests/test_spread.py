@@ -156,6 +156,7 @@ def stepped_aside(group: Group, **options: object) -> Replica:
 
 def test_a_stop_does_not_wait_for_an_unanswered_poll_outside_the_group(group: Group) -> None:
     replica = stepped_aside(group)
+    until(lambda: replica.errors)
     with group.server._mutex:
         group.answer_to_polls, polls = b"", group.count(b"+rank=")
     until(lambda: group.count(b"+rank=") > polls)
@@ -169,6 +170,7 @@ def test_a_stop_ends_the_pause_outside_the_group(group: Group) -> None:
         group.replicas[0].spread._interval = 3600
 
     replica = stepped_aside(group, on_error=lengthen_the_pause)
+    until(lambda: replica.spread._interval == 3600)
     replica.stop()
     assert replica.outcome.result() is None
 
@@ -178,14 +180,18 @@ def test_a_stuck_key_is_printed_although_logging_is_not_configured(
 ) -> None:
     monkeypatch.setattr(logging.root, "handlers", [])
     stepped_aside(group, on_error=None)
-    assert "the work on 'a' has lost its lock but still runs" in capsys.readouterr().err
+    until(lambda: "the work on 'a' has lost its lock but still runs" in capsys.readouterr().err)
 
 
 def test_a_handler_that_raises_at_a_stuck_key_ends_the_replica(group: Group) -> None:
+    reports: list[Exception] = []
+
     def give_up(error: Exception) -> None:
+        reports.append(error)
         raise RuntimeError(error)
 
     replica = stepped_aside(group, on_error=give_up)
+    until(lambda: reports)
     replica.stubborn = False
     assert "steps aside" in str(replica.outcome.exception(PATIENCE))
 

@@ -481,3 +481,15 @@ test("bad arguments fail before any server is asked", async () => {
   await stage.clock.advance(0);
   assert.deepEqual(stage.requests("A"), []);
 });
+
+test("a replica steps aside while its onError is still pending", async () => {
+  const server = new FakeLockServer();
+  const locks = server.client();
+  const never = () => new Promise<void>(() => {});
+  new Spread(server.client(), "g", shards(1), { onError: never }).start(never);
+  await server.advance(0);
+  await locks.acquire(groupOf(1), { mode: "shared" });
+  await server.expire("s0");
+  await server.advance(5 * INTERVAL);
+  assert.equal((await locks.holder(groupOf(1)))?.holders, 1);
+});

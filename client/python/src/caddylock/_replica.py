@@ -7,7 +7,8 @@ takers' locks alone, so an outdated share can make the load uneven, but never gi
 
 A key is stuck if a taker has given it back because earlier work on it still runs. The shares add up
 to the number of keys, so no other replica has room for it. The replica therefore steps aside: it
-leaves the group, which enlarges the other shares, and keeps its own share outside.
+leaves the group, which enlarges the other shares, and keeps its own share outside. It reports the
+key only after it has left, because the error handler may be slow.
 """
 
 from __future__ import annotations
@@ -185,10 +186,6 @@ class _Replica(Generic[_E]):
     def _stuck(self) -> dict[str, _Taker]:
         return {key: taker for key, taker in self._working.copy().items() if taker.stuck}
 
-    def _must_step_aside(self, poll: Rank) -> bool:
-        rank, members = poll.place() or (0, 0)
-        return rank > 0 and members > 1 and bool(self._stuck())
-
     def _must_join_again(self, poll: Rank) -> bool:
         """Report whether a replica that has stepped aside has no reason left to stay outside.
 
@@ -204,8 +201,8 @@ class _Replica(Generic[_E]):
             if not taker.reported_stuck and not self._stop.cancelled:
                 taker.reported_stuck = True
                 problem = f"the work on {key!r} has lost its lock but still runs"
-                error = LockError(f"{problem}, so the replica steps aside until it returns")
-                self._report(error, log=unprotected)
+                remedy = "the replica steps aside for any other until that work returns"
+                self._report(LockError(f"{problem}, so {remedy}"), log=unprotected)
 
     def _match_share(self) -> None:
         share = self._share
@@ -265,6 +262,11 @@ def _note_key(error: Exception, key: str) -> None:
         error.add_note(note)
 
 
+def _shows_peer(poll: Rank) -> bool:
+    rank, members = poll.place() or (0, 0)
+    return rank > 0 and members > 1
+
+
 def _without_rank(poll: Rank) -> Exception:
     """Return why a poll has no rank, with advice if a later poll would fail too."""
     error = poll.error
@@ -307,18 +309,19 @@ class ThreadReplica(_Replica[Election]):
     def _follow_rank(self, membership: Term) -> None:
         self._member = membership._lock
         while membership.held:
-            if self._must_step_aside(self._poll()):
+            if not _shows_peer(self._poll()):
                 self._report_stuck_keys()
+            elif self._stuck():
                 return
             membership.ended.wait(self._spread._interval)
 
     def _stay_outside(self) -> None:
         while not self._stop.cancelled:
+            self._report_stuck_keys()
             with _setting_on(self._stop, stopped := threading.Event()):
                 stopped.wait(self._spread._interval)
             if self._stop.cancelled or self._must_join_again(self._poll()):
                 return
-            self._report_stuck_keys()
 
     def _poll(self) -> Rank:
         poll = self._new_poll()
@@ -405,8 +408,9 @@ class TaskReplica(_Replica[AsyncElection]):
     async def _follow_rank(self, membership: AsyncTerm) -> None:
         self._member = membership._lock
         while membership.held:
-            if self._must_step_aside(await self._poll()):
+            if not _shows_peer(await self._poll()):
                 self._report_stuck_keys()
+            elif self._stuck():
                 # If the error handler has ended the replica, a cancellation is due. It must reach
                 # this task here, and not in the release.
                 await asyncio.sleep(0)
@@ -427,10 +431,10 @@ class TaskReplica(_Replica[AsyncElection]):
 
     async def _stay_outside(self) -> None:
         while True:
+            self._report_stuck_keys()
             await asyncio.sleep(self._spread._interval)
             if self._must_join_again(await self._poll()):
                 return
-            self._report_stuck_keys()
 
     async def _poll(self) -> Rank:
         poll, runner = self._new_poll(), self._member._runner

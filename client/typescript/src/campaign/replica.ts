@@ -4,7 +4,8 @@
 //
 // A key is stuck if a taker has given it back because earlier work on it still runs. The shares add
 // up to the number of keys, so no other replica has room for it. The replica therefore steps aside:
-// it leaves the group, which enlarges the other shares, and keeps its own share outside.
+// it leaves the group, which enlarges the other shares, and keeps its own share outside. It reports
+// the key only after it has left, because the error handler may be slow.
 
 import { unwatch, watch } from "../core/abort.js";
 import { ClientClosedError, LockError, LockRefusedError } from "../errors.js";
@@ -129,7 +130,9 @@ export class Replica {
     this.#memberToken = member.token;
     while (member.held) {
       const { rank = 0, holders = 0 } = await this.#poll(member.signal);
-      if (rank > 0 && holders > 1 && this.#stuck.size > 0) return this.#reportStuckKeys();
+      const hasPeer = rank > 0 && holders > 1;
+      if (!hasPeer) await this.#reportStuckKeys();
+      else if (this.#stuck.size > 0) return;
       await locks.sleep(interval, member.signal);
     }
   }
@@ -142,13 +145,13 @@ export class Replica {
   async #stayOutside(): Promise<void> {
     const { locks, interval } = this.campaigns;
     const { signal } = this.#ended;
-    for (;;) {
+    while (!signal.aborted) {
+      await this.#reportStuckKeys();
       await locks.sleep(interval, signal);
       if (signal.aborted) return;
       const { holders, error } = await this.#poll(signal);
       const refused = error !== undefined && !canPass(error, false);
       if (this.#stuck.size === 0 || holders === 0 || refused) return;
-      await this.#reportStuckKeys();
     }
   }
 
@@ -159,7 +162,7 @@ export class Replica {
       this.#stuck.set(key, true);
       const error = new LockError(
         `the work on ${quote(key)} has lost its lock but still runs, ` +
-          "so the replica steps aside until it ends",
+          "so the replica steps aside for any other until that work ends",
       );
       await this.#handle("has a stuck key", { error, kind: "passing" }, key);
     }

@@ -27,7 +27,7 @@ import java.util.function.BooleanSupplier;
  * <p>A key is stuck if a taker has given it back because an earlier task on it still runs. The
  * shares add up to the number of keys, so no other replica has room for it. The replica therefore
  * steps aside: it leaves the group, which enlarges the other shares, and keeps its own share
- * outside.
+ * outside. It reports the key only after it has left, because the error handler may be slow.
  */
 final class Replica {
   /** The answer to a poll, or -1 members without one. */
@@ -127,8 +127,10 @@ final class Replica {
       while (term.isHeld()) {
         Poll poll = poll();
         matchShare();
-        if (poll.rank > 0 && poll.members > 1 && hasStuckKey()) {
+        boolean hasPeer = poll.rank > 0 && poll.members > 1;
+        if (!hasPeer) {
           reportStuckKeys();
+        } else if (hasStuckKey()) {
           return;
         }
         TimeUnit.NANOSECONDS.sleep(settings.interval().toNanos());
@@ -150,6 +152,7 @@ final class Replica {
    * the replica could not learn whether a member is left.
    */
   private boolean stayOutside() throws InterruptedException {
+    reportStuckKeys();
     while (!isStopped()) {
       TimeUnit.NANOSECONDS.sleep(settings.interval().toNanos());
       Poll poll = poll();

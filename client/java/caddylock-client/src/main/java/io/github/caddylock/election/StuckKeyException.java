@@ -2,7 +2,7 @@ package io.github.caddylock.election;
 
 import io.github.caddylock.LockException;
 
-/** Tells the error handler why a replica steps aside. */
+/** Tells the error handler that a task still runs on a key whose lock it has lost. */
 final class StuckKeyException extends LockException {
   private static final long serialVersionUID = 1;
 
@@ -10,6 +10,7 @@ final class StuckKeyException extends LockException {
     super(
         "the work on \""
             + key
-            + "\" has lost its lock but still runs, so the replica steps aside until it returns");
+            + "\" has lost its lock but still runs, so the replica steps aside for any other"
+            + " until that work returns");
   }
 }
