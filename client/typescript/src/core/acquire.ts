@@ -53,10 +53,11 @@ async function awaitGrant(table: LockTable, key: string, terms: Terms, reporter?
     roundTrip = Math.min(roundTrip, acquisition.took);
   }
   const advice = secondsHint("lease", terms.lease) ?? "use a longer lease";
+  const margin = terms.margin > 0 ? `, less a margin of ${terms.margin} ms,` : "";
   throw new LeaseTooShortError(
     key,
-    `the lease of ${terms.lease} ms ran out ${MAX_LATE_GRANTS} times in a row before a server ` +
-      `confirmed it, at a round trip of up to ${Math.ceil(roundTrip)} ms; ${advice}`,
+    `the lease of ${terms.lease} ms${margin} ran out ${MAX_LATE_GRANTS} times in a row before a ` +
+      `server confirmed it, at a round trip of up to ${Math.ceil(roundTrip)} ms; ${advice}`,
   );
 }
 

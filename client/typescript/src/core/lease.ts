@@ -73,17 +73,18 @@ export class Lease {
   /**
    * Starts a lease that the server granted between earliest and latest. The two are far apart if
    * the acquire waited on a quiet connection. An immediate renewal then gives an exact deadline,
-   * and until then the client guesses that half of the lease remains. A grant that took over half of
-   * the time until the loss counts as a guess too, because a renewal that is as slow would come too
-   * late.
+   * and until then the client guesses that half of the time until the loss remains. A grant that
+   * took over half of that time counts as a guess too, because a renewal that is as slow would come
+   * too late.
    */
   start(earliest: number, latest: number, waited: boolean): void {
     const granted = Math.max(this.length, this.terms.atLeast);
     if (this.terms.atLeast > 0) this.keepUntil = latest + this.terms.atLeast;
     if (latest - earliest > this.length / 10) this.#renewAt = latest;
     else if (this.autoRenew) this.#renewAt = this.#renewalOf(earliest, this.length);
-    this.guessed = waited && latest - earliest > (granted - this.#marginOf(granted)) / 2;
-    const start = this.guessed ? Math.max(earliest, latest - granted / 2) : earliest;
+    const half = (granted - this.#marginOf(granted)) / 2;
+    this.guessed = waited && latest - earliest > half;
+    const start = this.guessed ? latest - half : earliest;
     this.setExpiry(this.expiryOf(start, granted));
   }
 

@@ -313,8 +313,11 @@ class Acquire(Acquisition, Request):
 
     def _lease_too_short(self) -> LeaseTooShort:
         round_trip = min(self._late_grants)  # It may include a wait for another holder.
+        lease = f"{self.terms.lease * 1000:.0f} ms"
+        if self.terms.margin:
+            lease += f", less a margin of {self.terms.margin * 1000:.0f} ms,"
         return LeaseTooShort(
-            f"{self.action()}: the lease of {self.terms.lease * 1000:.0f} ms ran out "
+            f"{self.action()}: the lease of {lease} ran out "
             f"{_MAX_LATE_GRANTS} times in a row before a server confirmed it, "
             f"at a round trip of up to {ceil(round_trip * 1000)} ms; use a longer lease"
         )

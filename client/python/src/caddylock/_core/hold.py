@@ -69,13 +69,14 @@ class Hold:
         """Start a lease that began between earliest and now. Report whether its end is a guess.
 
         The two are far apart if the acquire waited on a quiet connection. The lock is then renewed
-        at once to learn its deadline, and until then half of the lease is assumed to remain.
-        A grant that took over half of the time until the loss counts as a guess too, because a
-        renewal that is as slow would come too late.
+        at once to learn its deadline, and until then half of the time until the loss is assumed to
+        remain. A grant that took over half of that time counts as a guess too, because a renewal
+        that is as slow would come too late.
         """
         now = self.core.now
-        guessed = waited and now - earliest > (lease - self.margin) / 2
-        self.deadline = max(earliest + lease, now + lease / 2) if guessed else earliest + lease
+        half = (lease - self.margin) / 2
+        guessed = waited and now - earliest > half
+        self.deadline = (now - half if guessed else earliest) + lease
         if now - earliest > self.lease / 10:
             self.renew_at = now
         elif self.renews:

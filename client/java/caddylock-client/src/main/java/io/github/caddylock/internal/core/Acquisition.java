@@ -135,10 +135,14 @@ public final class Acquisition implements Cancellable {
       return;
     }
 
+    String lease = options.lease().toMillis() + " ms";
+    if (!options.margin().isZero()) {
+      lease += ", less a margin of " + options.margin().toMillis() + " ms,";
+    }
     String detail =
         "the lease of "
-            + options.lease().toMillis()
-            + " ms ran out "
+            + lease
+            + " ran out "
             + lateGrants
             + " times in a row before a server confirmed it, at a round trip of up to "
             + (roundTrip + Timer.MILLISECOND - 1) / Timer.MILLISECOND

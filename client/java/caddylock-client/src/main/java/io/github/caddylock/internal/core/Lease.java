@@ -60,15 +60,16 @@ final class Lease {
 
   /**
    * Starts a lease that the server granted between {@code earliest} and now. If that span is long,
-   * the lease is renewed at once. Until then the client guesses that half of it remains. A grant
-   * that took over half of the time until the loss counts as a guess too, because a renewal that is
-   * as slow would come too late.
+   * the lease is renewed at once. Until then the client guesses that half of the time until the
+   * loss remains. A grant that took over half of that time counts as a guess too, because a renewal
+   * that is as slow would come too late.
    */
   void begin(long granted, long earliest, boolean mayHaveQueued) {
     long now = core.now();
     grantTook = now - earliest;
-    guessed = mayHaveQueued && grantTook > (granted - margin) / 2;
-    deadline = guessed ? Math.max(earliest + granted, now + granted / 2) : earliest + granted;
+    long half = (granted - margin) / 2;
+    guessed = mayHaveQueued && grantTook > half;
+    deadline = (guessed ? now - half : earliest) + granted;
     if (grantTook > length / 10 || length > cap()) {
       renewAt = now;
     } else {
