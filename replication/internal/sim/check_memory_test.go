@@ -120,6 +120,32 @@ func TestRestartMayLackOnlyWhatItsRunningAsyncStandbysLack(t *testing.T) {
 	}
 }
 
+// A node that waits in doubt overwrites its standby's copy before it serves.
+func TestRestartMayNotLackWhatItsStandbyHadAtTheCrash(t *testing.T) {
+	t.Parallel()
+	s := newStory(t, 1)
+	s.do("the cluster is a, b")
+	s.w.plan.class = crashes
+	s.do("anna dials a")
+	s.do("anna< H lock/1 active - *")
+	s.do("anna> A#1 60 0 orders/1")
+	s.do("anna< A#1 $1 orders/1")
+	s.do("+ 1s")
+	a := s.running("a")
+	held, _, _ := s.running("b").node.Lock("orders/1")
+	s.w.witness.locks = []*witnessed{{key: "orders/1", token: held.Token, askedAt: s.w.now}}
+	s.node("a").disk.lossy = true
+	s.w.noteCrash(a)
+
+	for _, p := range s.w.processes() {
+		p.node.Parts().Shards.Clear()
+	}
+	s.w.checkOwnLocks(a)
+	if err := s.w.failure; err == nil || !strings.HasPrefix(err.Error(), "journal-lossless") {
+		t.Errorf("got %v, want a violation of journal-lossless", err)
+	}
+}
+
 func TestErasedDiskExcusesOnlyTheLocksThatWentWithIt(t *testing.T) {
 	t.Parallel()
 	s := newStory(t, 1)
