@@ -25,7 +25,19 @@ type restartModel struct {
 	crashedWith      *inventory
 	witnessedAtCrash []*witnessed
 	// standbysAtCrash are the other processes that ran then, and had known an active node.
-	standbysAtCrash []*process
+	standbysAtCrash []standbyCopy
+}
+
+// standbyCopy is what a standby had at one time.
+type standbyCopy struct {
+	process   *process
+	inventory *inventory
+	witnessed []*witnessed
+}
+
+func (w *world) copyAt(p *process) standbyCopy {
+	held := slices.DeleteFunc(slices.Clone(w.witness.locks), func(l *witnessed) bool { return !l.heldAt(p) })
+	return standbyCopy{p, takeInventory(p), held}
 }
 
 type keyedAcquire struct {
@@ -92,7 +104,12 @@ func (w *world) noteCrash(p *process) {
 	r := &w.restartModel
 	r.crashed, r.crashedWith = p, takeInventory(p)
 	r.witnessedAtCrash = slices.DeleteFunc(slices.Clone(w.witness.locks), func(l *witnessed) bool { return !l.heldAt(p) })
-	r.standbysAtCrash = slices.DeleteFunc(w.processes(), func(other *process) bool { return other == p || !other.knewActive })
+	r.standbysAtCrash = nil
+	for _, other := range w.processes() {
+		if other != p && other.knewActive {
+			r.standbysAtCrash = append(r.standbysAtCrash, w.copyAt(other))
+		}
+	}
 }
 
 // checkOwnLocks checks a node that begins to serve. If it was the last to serve before its crash, it must have each
@@ -109,7 +126,7 @@ func (w *world) checkOwnLocks(p *process) {
 	for i, key := range keyNames {
 		for _, l := range w.holders[i] {
 			isLost := r.crashedWith.holders(key).has(l.token) && !inv.holders(key).has(l.token)
-			has := func(standby *process) bool { return takeInventory(standby).holders(key).has(l.token) }
+			has := func(c standbyCopy) bool { return c.inventory.holders(key).has(l.token) }
 			if isLost && w.reliesOn(l, key) && !w.excusesAsyncLoss(h, has) {
 				w.fail("journal-lossless", "%s serves without its token %d of %s, on which %s relies", h.name, l.token, key, l.c.name)
 			}
@@ -117,7 +134,8 @@ func (w *world) checkOwnLocks(p *process) {
 	}
 	for _, l := range r.witnessedAtCrash {
 		isLost := slices.Contains(w.witness.locks, l) && !l.heldAt(p) && w.now < l.askedAt+l.lease()
-		if isLost && !w.excusesAsyncLoss(h, l.heldAt) {
+		has := func(c standbyCopy) bool { return slices.Contains(c.witnessed, l) }
+		if isLost && !w.excusesAsyncLoss(h, has) {
 			w.fail("journal-lossless", "%s serves without %s, which it had at its crash", h.name, l)
 		}
 	}
@@ -125,8 +143,13 @@ func (w *world) checkOwnLocks(p *process) {
 
 // excusesAsyncLoss accepts the loss of a lock that a takeover would have lost too. The host's disk may have forgotten it,
 // and it has reached none of the standbys that have run ever since the crash. The host goes on from their copy.
-func (w *world) excusesAsyncLoss(h *host, has func(standby *process) bool) bool {
-	standbys := slices.DeleteFunc(slices.Clone(w.restartModel.standbysAtCrash), func(p *process) bool { return p.dead })
+func (w *world) excusesAsyncLoss(h *host, has func(standbyCopy) bool) bool {
+	var standbys []standbyCopy
+	for _, c := range w.restartModel.standbysAtCrash {
+		if !c.process.dead {
+			standbys = append(standbys, c, w.copyAt(c.process)) // The host may have overwritten the copy since.
+		}
+	}
 	if h.options.Sync || !h.mayHaveForgotten() || len(standbys) == 0 || slices.ContainsFunc(standbys, has) {
 		return false
 	}
