@@ -113,7 +113,7 @@ func TestRestartMayLackOnlyWhatItsRunningAsyncStandbysLack(t *testing.T) {
 			s.node("a").disk.lossy = true
 			s.w.noteCrash(s.running("a"))
 			c.change(s)
-			if got := s.w.excusesAsyncLoss(s.node("a"), func(standbyCopy) bool { return c.has }); got != c.excused {
+			if got := s.w.excusesAsyncLoss(s.node("a"), func(nodeCopy) bool { return c.has }); got != c.excused {
 				t.Errorf("excused is %v, want %v", got, c.excused)
 			}
 		})

@@ -25,19 +25,19 @@ type restartModel struct {
 	crashedWith      *inventory
 	witnessedAtCrash []*witnessed
 	// standbysAtCrash are the other processes that ran then, and had known an active node.
-	standbysAtCrash []standbyCopy
+	standbysAtCrash []nodeCopy
 }
 
-// standbyCopy is what a standby had at one time.
-type standbyCopy struct {
+// nodeCopy is what a node had at one time.
+type nodeCopy struct {
 	process   *process
 	inventory *inventory
 	witnessed []*witnessed
 }
 
-func (w *world) copyAt(p *process) standbyCopy {
+func (w *world) copyAt(p *process) nodeCopy {
 	held := slices.DeleteFunc(slices.Clone(w.witness.locks), func(l *witnessed) bool { return !l.heldAt(p) })
-	return standbyCopy{p, takeInventory(p), held}
+	return nodeCopy{p, takeInventory(p), held}
 }
 
 type keyedAcquire struct {
@@ -102,8 +102,8 @@ func (w *world) noteCrash(p *process) {
 	}
 
 	r := &w.restartModel
-	r.crashed, r.crashedWith = p, takeInventory(p)
-	r.witnessedAtCrash = slices.DeleteFunc(slices.Clone(w.witness.locks), func(l *witnessed) bool { return !l.heldAt(p) })
+	own := w.copyAt(p)
+	r.crashed, r.crashedWith, r.witnessedAtCrash = p, own.inventory, own.witnessed
 	r.standbysAtCrash = nil
 	for _, other := range w.processes() {
 		if other != p && other.knewActive {
@@ -126,7 +126,7 @@ func (w *world) checkOwnLocks(p *process) {
 	for i, key := range keyNames {
 		for _, l := range w.holders[i] {
 			isLost := r.crashedWith.holders(key).has(l.token) && !inv.holders(key).has(l.token)
-			has := func(c standbyCopy) bool { return c.inventory.holders(key).has(l.token) }
+			has := func(c nodeCopy) bool { return c.inventory.holders(key).has(l.token) }
 			if isLost && w.reliesOn(l, key) && !w.excusesAsyncLoss(h, has) {
 				w.fail("journal-lossless", "%s serves without its token %d of %s, on which %s relies", h.name, l.token, key, l.c.name)
 			}
@@ -134,7 +134,7 @@ func (w *world) checkOwnLocks(p *process) {
 	}
 	for _, l := range r.witnessedAtCrash {
 		isLost := slices.Contains(w.witness.locks, l) && !l.heldAt(p) && w.now < l.askedAt+l.lease()
-		has := func(c standbyCopy) bool { return slices.Contains(c.witnessed, l) }
+		has := func(c nodeCopy) bool { return slices.Contains(c.witnessed, l) }
 		if isLost && !w.excusesAsyncLoss(h, has) {
 			w.fail("journal-lossless", "%s serves without %s, which it had at its crash", h.name, l)
 		}
@@ -143,8 +143,8 @@ func (w *world) checkOwnLocks(p *process) {
 
 // excusesAsyncLoss accepts the loss of a lock that a takeover would have lost too. The host's disk may have forgotten it,
 // and it has reached none of the standbys that have run ever since the crash. The host goes on from their copy.
-func (w *world) excusesAsyncLoss(h *host, has func(standbyCopy) bool) bool {
-	var standbys []standbyCopy
+func (w *world) excusesAsyncLoss(h *host, has func(nodeCopy) bool) bool {
+	var standbys []nodeCopy
 	for _, c := range w.restartModel.standbysAtCrash {
 		if !c.process.dead {
 			standbys = append(standbys, c, w.copyAt(c.process)) // The host may have overwritten the copy since.
