@@ -52,6 +52,16 @@ def test_without_boottime_only_forward_steps_count(step):
     assert 999 < clock() - start < 1000 + PATIENCE
 
 
+def test_without_boottime_every_sleep_counts_in_full(monkeypatch):
+    clocks = {"monotonic": 5000.0, "time": 1e9}
+    monkeypatch.setattr(_clock, "_unfrozen", clocks.get)
+    clock, readings = _clock.JumpingClock(), []
+    for seconds in 100, 10, -50, 1, 0:
+        clocks["time"] += seconds
+        readings.append(clock() - 5000)
+    assert readings == [100, 110, 110, 111, 111]
+
+
 @pytest.mark.parametrize("look", [True, False], ids=["a look", "a wait"])
 def test_a_sleep_ends_the_lease(address, step, monkeypatch, look):
     monkeypatch.setattr(_clock, "lease_clock", _clock.JumpingClock)
