@@ -35,4 +35,46 @@
       <scope>test</scope>
     </dependency>
   </dependencies>
+
+  <profiles>
+    <!-- PIT, which takes its JUnit plugin only from a POM. See test/mutants/README.md. -->
+    <profile>
+      <id>pit</id>
+      <build>
+        <defaultGoal>test-compile pitest:mutationCoverage</defaultGoal>
+        <plugins>
+          <plugin>
+            <groupId>org.pitest</groupId>
+            <artifactId>pitest-maven</artifactId>
+            <version>1.30.2</version>
+            <configuration>
+              <!-- These tests are slow, or need a server. -->
+              <excludedTestClasses>
+                <param>*.BlockedWriteTest</param>
+                <param>*.ListeningFakeTest</param>
+                <param>*.Nested*</param>
+                <param>*.RealServerTest</param>
+                <param>*.RecoveryTest</param>
+                <param>*.SeededSpreadTest</param>
+                <param>*.TlsTest</param>
+                <param>*.TroubleTest</param>
+                <param>*.fence.*</param>
+                <param>*.net.*</param>
+              </excludedTestClasses>
+              <targetTests>io.github.caddylock.*Test</targetTests>
+              <jvmArgs>-XX:TieredStopAtLevel=1,-XX:+UseSerialGC,-Xmx512m</jvmArgs>
+              <outputFormats>HTML,XML</outputFormats>
+            </configuration>
+            <dependencies>
+              <dependency>
+                <groupId>org.pitest</groupId>
+                <artifactId>pitest-junit5-plugin</artifactId>
+                <version>1.2.3</version>
+              </dependency>
+            </dependencies>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+  </profiles>
 </project>
