@@ -363,6 +363,25 @@ class SpreadTest extends SpreadFixture {
     assertThat(holders(groupOf(3))).isZero();
   }
 
+  @Test
+  void aLastingRefusalOfALaterMembershipStopsTheTasksAndFreesTheirKeys() throws Exception {
+    RuntimeException denied = new LockRefusedException("denied", "refused");
+    AtomicBoolean joined = new AtomicBoolean();
+    Runnable refuseToJoinAgain =
+        () -> {
+          if (joined.getAndSet(true)) {
+            throw denied;
+          }
+        };
+    var outcome = spread(before("withLock", refuseToJoinAgain), 1).start(this::workForever);
+    terms.take();
+    server.forceRelease(groupOf(1));
+    server.advance(RENEWAL);
+
+    awaitHolders("k0", 0);
+    assertThatThrownBy(outcome::get).cause().isSameAs(denied);
+  }
+
   @ParameterizedTest
   @ValueSource(strings = {"withLock", "withAny"})
   void aRefusalThatCanPassIsReportedAndTriedAgain(String method) throws Exception {
