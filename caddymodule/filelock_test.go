@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
@@ -94,6 +95,24 @@ func TestFileThatIsReplacedOftenKeepsOnlyItsLastLock(t *testing.T) {
 			t.Errorf("node%s: got the locks %t, %t and %t, want only the last", suffix, first, second, third)
 		}
 	}
+}
+
+// A restore replaces node.id and leaves node.lock, which a start script may delete later.
+func TestNodeLocksAnIDFileThatAloneWasReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		freshDirs(t)
+		lock, path := heldFileLock(t), nodeFile(".id")
+		replaceFile(t, path, nil)
+		must(t, lock.lockID())
+		go lock.follow(func() bool { return true })
+
+		replaceFile(t, path, nil)
+		time.Sleep(relockInterval)
+		synctest.Wait()
+		if !isLocked(path) {
+			t.Error("the new node.id is free")
+		}
+	})
 }
 
 // A backup locks the directory that it copies. Replicas that share only certificates each mount their own folder lock.

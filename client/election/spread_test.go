@@ -364,6 +364,28 @@ func TestReplicaThatHasSteppedAsideReplacesItsTakers(t *testing.T) {
 	})
 }
 
+// A poll without an answer does not show that the group is empty.
+func TestReplicaThatHasSteppedAsideStaysOutsideThroughAnOutage(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *locktest.Server) {
+		locks := server.NewClient()
+		runReplica(t, locks, shards(2), neverStopping(t))
+		server.Lose("shard/0")
+		time.Sleep(time.Minute)
+		server.Hold(groupOf2, client.Shared())
+		time.Sleep(time.Minute)
+		wantHolders(t, server, groupOf2, 1)
+		grants := locks.Stats().Acquired // Its share is shard/1, so a further grant can only be a membership.
+
+		server.Disconnect(locks)
+		time.Sleep(10 * time.Second)
+		server.Reconnect(locks)
+		time.Sleep(time.Minute)
+		if joins := locks.Stats().Acquired - grants; joins != 0 {
+			t.Errorf("the replica has joined its group %d times while its key was stuck", joins)
+		}
+	})
+}
+
 func TestReplicaThatHasSteppedAsideReportsAFurtherStuckKey(t *testing.T) {
 	inBubble(t, func(t *testing.T, server *locktest.Server) {
 		r := runReplica(t, server.NewClient(), shards(2), neverStopping(t))
