@@ -10,7 +10,7 @@ images=${scratch:?}/images
 # compile_for TARGET selects the flags of packaging/release.sh, so that all steps share one compilation
 # of each target.
 compile_for() {
-	GOFLAGS="-trimpath -tags=$(sed -n 's/^TAGS=//p' packaging/release.sh)"
+	GOFLAGS="-trimpath -tags=$(sed -n 's/^TAGS=//p' packaging/release.sh) -vet=off"
 	export GOFLAGS CGO_ENABLED=0 GOOS=${1%/*} GOARCH=${1#*/}
 }
 

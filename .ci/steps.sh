@@ -6,9 +6,11 @@
 
 # use_build_settings selects the Go release and the flags of xcaddy.sh. Go's cache keeps a package only
 # for the same ones, so the steps then share one compilation of Caddy.
+#
+# The steps "lint" and "targets" run vet. "go test" would analyze all of Caddy again, for each set of flags.
 use_build_settings() {
 	prefer_pinned_go
-	GOFLAGS="$(sed -n "s/^XCADDY_FLAGS='\(.*\)'$/\1/p" xcaddy.sh) $(go env GOFLAGS)"
+	GOFLAGS="$(sed -n "s/^XCADDY_FLAGS='\(.*\)'$/\1/p" xcaddy.sh) -vet=off $(go env GOFLAGS)"
 	export GOFLAGS CGO_ENABLED=0
 }
 

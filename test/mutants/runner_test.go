@@ -37,9 +37,9 @@ func (r *runner) build(pkg string) string {
 	r.t.Helper()
 	if r.binaries[pkg] == "" {
 		binary := filepath.Join(r.dir, filepath.Base(pkg)+".test")
-		// Building takes most of the time, so skip debug information and inlining, and let the
+		// Building takes most of the time, so skip vet, debug information and inlining, and let the
 		// compiler collect garbage less often.
-		cmd := exec.Command("go", "test", "-c", "-gcflags=./...=-dwarf=false -l", "-ldflags=-s -w",
+		cmd := exec.Command("go", "test", "-c", "-vet=off", "-gcflags=./...=-dwarf=false -l", "-ldflags=-s -w",
 			"-overlay", r.overlay, "-o", binary, "./"+pkg)
 		cmd.Dir, cmd.Env = root, append(os.Environ(), "GOGC=400")
 		if out, err := cmd.CombinedOutput(); err != nil {
