@@ -29,17 +29,22 @@ type watch struct {
 	key string
 	trace
 	// bursts has a burst for each kind. notedBursts is for the refusals that are recorded only for their notes.
-	bursts, notedBursts [AlreadyRan + 1]burst
+	// Most keys have none, and leave it nil.
+	bursts      [AlreadyRan + 1]burst
+	notedBursts []burst
 	// decision is the number of the last decision that changed the key.
 	decision uint64
 	change   change
 }
 
 func (w *watch) burstFor(kind Kind, onlyNoted bool) *burst {
-	if onlyNoted {
-		return &w.notedBursts[kind]
+	if !onlyNoted {
+		return &w.bursts[kind]
 	}
-	return &w.bursts[kind]
+	if w.notedBursts == nil {
+		w.notedBursts = make([]burst, len(w.bursts))
+	}
+	return &w.notedBursts[kind]
 }
 
 // watches are the watches of one shard.
@@ -105,7 +110,7 @@ func (ws *watches) prune(s *shards.Shard, pooledSince map[string]lockcore.Instan
 
 		w.trace = trace{}
 		goesOn := func(b burst) bool { return now < b.until }
-		if slices.ContainsFunc(w.bursts[:], goesOn) || slices.ContainsFunc(w.notedBursts[:], goesOn) {
+		if slices.ContainsFunc(w.bursts[:], goesOn) || slices.ContainsFunc(w.notedBursts, goesOn) {
 			return false
 		}
 		delete(ws.byKey, w.key)
