@@ -49,10 +49,13 @@ func TestProcessLeaseBelowTheRoundTripEndsTheWait(t *testing.T) {
 		new(stallingRelay).serve(slowWriter{conn}, s.addr)
 	})
 
-	for _, args := range []string{"acquire k --lease 50ms", "run k --and other --lease 50ms -- touch started"} {
+	for args, want := range map[string]string{
+		"acquire k --lease 50ms":                          "the lease of 50ms ran out",
+		"run k --and other --lease 50ms -- touch started": "the lease of 50ms, less a margin of 12ms, ran out",
+	} {
 		command := slices.Insert(strings.Fields(args), 1, "--addr", distant)
 		stdout, stderr := s.want(cli.ExitOther, command...)
-		wantParts(t, stderr, "the lease of 50ms ran out", "a round trip of up to")
+		wantParts(t, stderr, want, "a round trip of up to")
 		if _, err := os.Stat(s.Path("started")); stdout != "" || err == nil {
 			t.Errorf("%s printed %q, or started its command", args, stdout)
 		}
