@@ -20,6 +20,7 @@ import (
 
 // These are the keys with which the replicas of shards(2) and shards(6) join the group "g".
 const (
+	groupOf1 = "g/spread-of-1-7b3a2d58"
 	groupOf2 = "g/spread-of-2-bce40256"
 	groupOf6 = "g/spread-of-6-9aa69310"
 )
@@ -249,8 +250,12 @@ func TestReplicaGivesBackAKeyOnWhichItsEarlierWorkStillRuns(t *testing.T) {
 	inBubble(t, func(t *testing.T, server *locktest.Server) {
 		locks := server.NewClient()
 		r := runReplica(t, locks, shards(1), slowToStop)
+		joined, _ := locks.Holder(t.Context(), groupOf1)
 		server.Lose("shard/0")
 		time.Sleep(30*time.Second + election.DefaultInterval/2)
+		if member, err := locks.Holder(t.Context(), groupOf1); err != nil || member.Holders != 1 || member.Token != joined.Token {
+			t.Errorf("the group has %s (%v), want the lone replica still with the token %d", member, err, joined.Token)
+		}
 		if err := r.wantState(t, 1, 1, 1)[0]; !strings.Contains(err.Error(), `"shard/0" has lost`) {
 			t.Errorf("%q does not name the stuck key", err)
 		}
