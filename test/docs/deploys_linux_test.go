@@ -3,7 +3,6 @@ package docs
 import (
 	"os"
 	"os/exec"
-	"os/signal"
 	"regexp"
 	"strings"
 	"syscall"
@@ -42,9 +41,6 @@ func newProject(t *testing.T, on runner) *project {
 	}
 	if on.needsSetpriv && exec.Command("setpriv", "--pdeathsig", "TERM", "true").Run() != nil {
 		t.Skip("needs the setpriv of util-linux")
-	}
-	if signal.Ignored(syscall.SIGINT) { // Steps would inherit that from a test in the background.
-		signal.Notify(make(chan os.Signal, 1), syscall.SIGINT)
 	}
 	p := &project{reader: newTeamMember(t), runner: on}
 	p.install("migrate.sh", "#!/bin/sh\n: >migrated")

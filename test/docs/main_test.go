@@ -51,6 +51,7 @@ func runTests(m *testing.M) int {
 	}
 
 	environ.Isolate()
+	environ.RestoreSignalsForChildren()
 	effort.RaiseParallelism()
 	return m.Run()
 }

@@ -5,9 +5,11 @@ package environ
 import (
 	"cmp"
 	"os"
+	"os/signal"
 	"regexp"
 	"strings"
 	"sync"
+	"syscall"
 )
 
 // withheld matches the variables that configure a client or a server. They could lead a test to the
@@ -40,4 +42,15 @@ func isolate() {
 	}
 	_ = os.Setenv("no_proxy", direct)
 	_ = os.Setenv("NO_PROXY", direct)
+}
+
+// RestoreSignalsForChildren makes child processes start with the default action for SIGINT and
+// SIGHUP, even if the tests run in the background or under nohup. An ignored signal stays ignored
+// across exec, but a caught one is reset.
+func RestoreSignalsForChildren() {
+	for _, sig := range []os.Signal{syscall.SIGINT, syscall.SIGHUP} {
+		if signal.Ignored(sig) {
+			signal.Notify(make(chan os.Signal, 1), sig)
+		}
+	}
 }

@@ -7,11 +7,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
-	"syscall"
 	"testing"
 
 	caddycmd "github.com/caddyserver/caddy/v2/cmd"
@@ -19,6 +17,7 @@ import (
 	_ "github.com/caddylock/caddylock/caddymodule/command" // registers the server and "caddy lock"
 	"github.com/caddylock/caddylock/test/clustertest"
 	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/environ"
 	"github.com/caddylock/caddylock/test/leaks"
 )
 
@@ -55,7 +54,7 @@ func runTests(m *testing.M) int {
 		return 1
 	}
 
-	restoreSignalsForChildren()
+	environ.RestoreSignalsForChildren()
 	effort.RaiseParallelism()
 	return leaks.Run(m)
 }
@@ -66,15 +65,4 @@ func usesCaddyLock() bool {
 	info, ok := debug.ReadBuildInfo()
 	detectsRaces := ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 	return detectsRaces || effort.Of(false, true) || os.Getenv("CADDYLOCK_BINARY") != ""
-}
-
-// restoreSignalsForChildren makes child processes start with the default action for SIGINT and
-// SIGHUP, even if the tests run in the background or under nohup. An ignored signal stays ignored
-// across exec, but a caught one is reset.
-func restoreSignalsForChildren() {
-	for _, sig := range []os.Signal{syscall.SIGINT, syscall.SIGHUP} {
-		if signal.Ignored(sig) {
-			signal.Notify(make(chan os.Signal, 1), sig)
-		}
-	}
 }
