@@ -86,25 +86,35 @@ func programOf(line string) string {
 	return "/usr/bin/" + program
 }
 
+// crontabLine matches a line that runs a job, with the choice of a shell that precedes it in its block.
+// The groups are that choice, the command and the job's key.
+var crontabLine = regexp.MustCompile(`(?m)^(?:(SHELL=.*)\n(?:\w+=.*\n)*)? *(?:[0-9*/,-]+ +){5}(.*?lock run (\S+) .*)`)
+
 // Each line of the docs and the help runs unchanged, except that it is due when cron starts.
 func TestCrontabLines(t *testing.T) {
 	m := boot(t)
 	m.addUser()
 	m.run(installNew)
 	m.run(installTeamFile + "; cp /etc/billing/client.env ~user")
-	lines := m.run(`caddylock run --help | cat - /source/README.md /source/docs/*/*.md |
-		sed -nE 's|^ *([0-9*/,-]+ +){5}(.*lock run .*)|\2|p' | sort -u`, " -- ")
-	for line := range strings.SplitSeq(lines, "\n") {
-		t.Log(line)
+	// One line runs its job only while these shards have a worker.
+	m.run("for shard in billing/shard/{0..3}; do caddylock acquire $shard --lease 10m; done")
+
+	lines := crontabLine.FindAllStringSubmatch(m.run("caddylock run --help | cat - /source/README.md /source/docs/*/*.md"), -1)
+	if len(lines) == 0 {
+		t.Fatal("found no crontab line")
+	}
+	for _, line := range lines {
+		shell, command, key := line[1], line[2], line[3]
+		t.Log(command)
 		m.run(fmt.Sprintf(`cd ~user; echo 'echo $LOCK_TOKEN >/tmp/token' | install -D /dev/stdin %s
 			crontab -u user - <<-'END'
+			%s
 			@reboot %s && mv /tmp/token /tmp/done
 			END
-			rm -f /run/crond.reboot /tmp/done; systemctl reset-failed cron; systemctl restart cron`, programOf(line), line))
+			rm -f /run/crond.reboot /tmp/done; systemctl reset-failed cron; systemctl restart cron`, programOf(command), shell, command))
 		m.await("grep '[0-9]' /tmp/done")
 
 		// The next line may have the same key, and would be skipped during the at-least time.
-		key := strings.Fields(line)[2]
 		m.run("caddylock force-release --yes " + key)
 	}
 }
