@@ -115,7 +115,9 @@ func TestCrontabLines(t *testing.T) {
 		m.await("grep '[0-9]' /tmp/done")
 
 		// The next line may have the same key, and would be skipped during the at-least time.
-		m.run("caddylock force-release --yes " + key)
+		if strings.Contains(command, "--at-least") {
+			m.run("caddylock force-release --yes " + key)
+		}
 	}
 }
 
