@@ -197,6 +197,7 @@ func TestProcessShowsDoubtUntilRecovery(t *testing.T) {
 	}
 
 	operate("no longer waits", "recover", "--yes")
+	p.AwaitReady(h.addr) // The answer can precede the start of service, and this client does not try again.
 	nodetest.Dial(t, h.addr).Acquire("3600", "k")
 	if got := scrape(t, admin)["caddy_lock_locks_in_doubt"]; got != "0" {
 		t.Errorf("caddy_lock_locks_in_doubt is %q after the recovery", got)
