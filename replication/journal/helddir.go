@@ -200,10 +200,13 @@ const (
 // Locate finds out where the directory is. It needs no new descriptor.
 func (d *HeldDir) Locate() Whereabouts {
 	d.mu.Lock()
-	root, marker := d.root, d.open[d.marker]
+	root, self, marker := d.root, d.self, d.open[d.marker]
 	d.mu.Unlock()
-	if marker == nil {
+	if root == nil {
 		return AtPath
+	}
+	if marker == nil {
+		return d.locateWithoutMarker(root, self)
 	}
 	own, err := marker.Stat()
 	if err != nil {
@@ -221,6 +224,34 @@ func (d *HeldDir) Locate() Whereabouts {
 		return Gone
 	}
 	return Renamed
+}
+
+// locateWithoutMarker is for the time until a write of the marker succeeds. On a full disk that can be long, and in a
+// deleted directory it never ends.
+func (d *HeldDir) locateWithoutMarker(root *os.Root, self *os.File) Whereabouts {
+	own, err := self.Stat()
+	if err != nil {
+		return AtPath
+	}
+
+	atPath, pathErr := os.Stat(string(d.path))
+	isOther := pathErr == nil && !os.SameFile(own, atPath)
+	if !isOther && !errors.Is(pathErr, fs.ErrNotExist) {
+		return AtPath
+	}
+	if _, err := os.Stat(d.Path(d.marker)); (isOther && err == nil) || isDeleted(root) {
+		return Gone
+	}
+	return Renamed
+}
+
+// isDeleted tries to add an entry, which a deleted directory refuses. Not every file system shows a deletion in the
+// count of links.
+func isDeleted(root *os.Root) bool {
+	const name = "probe-folder"
+	err := root.Mkdir(name, 0o700)
+	_ = root.Remove(name) // Otherwise the next try removes it.
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // Identity returns the directory's number in its file system, and its birth time in nanoseconds since 1970. A rename

@@ -4,6 +4,7 @@ package store_test
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -301,4 +302,36 @@ func TestStandbyWritesItsWholeManifestAgainInAnEmptiedDirectory(t *testing.T) {
 			t.Errorf("got %+v, %v; want a file of %d bytes", after, err, before.Size())
 		}
 	})
+}
+
+func TestNodeFollowsASecondMoveBeforeItHasAManifestAfterTheFirst(t *testing.T) {
+	t.Parallel()
+	move := func(t *testing.T, from, to, link string) {
+		copyDir(t, from, to)
+		must(t, errors.Join(os.RemoveAll(from), os.RemoveAll(link), os.Symlink(to, link)))
+	}
+	for mode := range siteModes {
+		hosttest.BubbleRun(t, mode, func(t *testing.T) {
+			s := newSite(t, mode)
+			s.serve("data")
+			s.acquire("first")
+			s.each(func(t *testing.T, path func(string) string) {
+				must(t, os.MkdirAll(path("data/manifest.new/obstacle"), 0o700))
+				move(t, path("data"), path("second"), path("data"))
+			})
+			time.Sleep(3 * time.Second) // The nodes notice the move, and fail to write their manifests.
+
+			s.each(func(t *testing.T, path func(string) string) {
+				move(t, path("second"), path("third"), path("data"))
+				must(t, os.RemoveAll(path("third/manifest.new")))
+			})
+			time.Sleep(5 * time.Second)
+			s.acquire("last")
+			s.kill()
+			s.start("data")
+			if got := s.outcome(); got != serves {
+				t.Errorf("the next start %s", got)
+			}
+		})
+	}
 }
