@@ -202,11 +202,13 @@ func (d *HeldDir) Locate() Whereabouts {
 	d.mu.Lock()
 	root, self, marker := d.root, d.self, d.open[d.marker]
 	d.mu.Unlock()
-	if root == nil {
-		return AtPath
-	}
 	if marker == nil {
-		return d.locateWithoutMarker(root, self)
+		// Nothing tells a copy from other data yet, so the holder waits for a write of the marker. In a deleted
+		// directory that never succeeds.
+		if root != nil && d.isDeleted(root, self) {
+			return Gone
+		}
+		return AtPath
 	}
 	own, err := marker.Stat()
 	if err != nil {
@@ -226,28 +228,14 @@ func (d *HeldDir) Locate() Whereabouts {
 	return Renamed
 }
 
-// locateWithoutMarker is for the time until a write of the marker succeeds. On a full disk that can be long, and in a
-// deleted directory it never ends.
-func (d *HeldDir) locateWithoutMarker(root *os.Root, self *os.File) Whereabouts {
-	own, err := self.Stat()
-	if err != nil {
-		return AtPath
+// isDeleted tries to add an entry to a directory that has left its path, because a deleted one refuses that. Not every
+// file system shows a deletion in the count of links.
+func (d *HeldDir) isDeleted(root *os.Root, self *os.File) bool {
+	own, _ := self.Stat()
+	if atPath, _ := os.Stat(string(d.path)); os.SameFile(own, atPath) {
+		return false
 	}
 
-	atPath, pathErr := os.Stat(string(d.path))
-	isOther := pathErr == nil && !os.SameFile(own, atPath)
-	if !isOther && !errors.Is(pathErr, fs.ErrNotExist) {
-		return AtPath
-	}
-	if _, err := os.Stat(d.Path(d.marker)); (isOther && err == nil) || isDeleted(root) {
-		return Gone
-	}
-	return Renamed
-}
-
-// isDeleted tries to add an entry, which a deleted directory refuses. Not every file system shows a deletion in the
-// count of links.
-func isDeleted(root *os.Root) bool {
 	const name = "probe-folder"
 	err := root.Mkdir(name, 0o700)
 	_ = root.Remove(name) // Otherwise the next try removes it.

@@ -20,19 +20,19 @@ func TestHeldDirIsLocatedWithAndWithoutItsMarker(t *testing.T) {
 	mark := func(path, _ string) error { return journal.WriteFile(journal.OSDir(path), "marker", nil) }
 
 	for name, c := range map[string]struct {
-		acts []act
-		want journal.Whereabouts
+		acts             []act
+		marked, unmarked journal.Whereabouts
 	}{
-		"left alone":                        {nil, journal.AtPath},
-		"renamed and linked":                {[]act{os.Rename, link}, journal.AtPath},
-		"renamed":                           {[]act{os.Rename}, journal.Renamed},
-		"renamed, with an empty successor":  {[]act{os.Rename, create}, journal.Renamed},
-		"renamed, with a marked successor":  {[]act{os.Rename, mark}, journal.Gone},
-		"deleted":                           {[]act{remove}, journal.Gone},
-		"deleted, with an empty successor":  {[]act{remove, create}, journal.Gone},
-		"moved to another disk, and linked": {[]act{copyAway, remove, link}, journal.Gone},
+		"left alone":                        {nil, journal.AtPath, journal.AtPath},
+		"renamed and linked":                {[]act{os.Rename, link}, journal.AtPath, journal.AtPath},
+		"renamed":                           {[]act{os.Rename}, journal.Renamed, journal.AtPath},
+		"renamed, with an empty successor":  {[]act{os.Rename, create}, journal.Renamed, journal.AtPath},
+		"renamed, with a marked successor":  {[]act{os.Rename, mark}, journal.Gone, journal.AtPath},
+		"deleted":                           {[]act{remove}, journal.Gone, journal.Gone},
+		"deleted, with an empty successor":  {[]act{remove, create}, journal.Gone, journal.Gone},
+		"moved to another disk, and linked": {[]act{copyAway, remove, link}, journal.Gone, journal.Gone},
 	} {
-		for _, first := range []string{"marker", "another file"} {
+		for first, want := range map[string]journal.Whereabouts{"marker": c.marked, "another file": c.unmarked} {
 			t.Run(name+"/"+first, func(t *testing.T) {
 				path, other := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "other")
 				dir := journal.Hold(journal.OSDir(path), "marker")
@@ -42,8 +42,8 @@ func TestHeldDirIsLocatedWithAndWithoutItsMarker(t *testing.T) {
 					must(t, act(path, other))
 				}
 
-				if got := dir.Locate(); got != c.want {
-					t.Errorf("got %d, want %d", got, c.want)
+				if got := dir.Locate(); got != want {
+					t.Errorf("got %d, want %d", got, want)
 				}
 				if files, err := os.ReadDir(other); err == nil && len(files) != 1 {
 					t.Errorf("the directory has %v, want only %q", files, first)
