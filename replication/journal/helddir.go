@@ -200,12 +200,12 @@ const (
 // Locate finds out where the directory is. It needs no new descriptor.
 func (d *HeldDir) Locate() Whereabouts {
 	d.mu.Lock()
-	root, self, marker := d.root, d.self, d.open[d.marker]
+	root, marker := d.root, d.open[d.marker]
 	d.mu.Unlock()
 	if marker == nil {
 		// Nothing tells a copy from other data yet, so the holder waits for a write of the marker. In a deleted
 		// directory that never succeeds.
-		if root != nil && d.isDeleted(root, self) {
+		if root != nil && d.HasLeftPath() && isDeleted(root) {
 			return Gone
 		}
 		return AtPath
@@ -228,14 +228,26 @@ func (d *HeldDir) Locate() Whereabouts {
 	return Renamed
 }
 
-// isDeleted tries to add an entry to a directory that has left its path, because a deleted one refuses that. Not every
-// file system shows a deletion in the count of links.
-func (d *HeldDir) isDeleted(root *os.Root, self *os.File) bool {
-	own, _ := self.Stat()
-	if atPath, _ := os.Stat(string(d.path)); os.SameFile(own, atPath) {
+// HasLeftPath reports whether a directory is held, and its path leads to another one or to none. d may be nil.
+func (d *HeldDir) HasLeftPath() bool {
+	if d == nil {
+		return false
+	}
+	d.mu.Lock()
+	self := d.self
+	d.mu.Unlock()
+	own, err := self.Stat() // It fails for nil.
+	if err != nil {
 		return false
 	}
 
+	atPath, err := os.Stat(string(d.path))
+	return errors.Is(err, fs.ErrNotExist) || (err == nil && !os.SameFile(own, atPath))
+}
+
+// isDeleted tries to add an entry, which a deleted directory refuses. Not every file system shows a deletion in the
+// count of links.
+func isDeleted(root *os.Root) bool {
 	const name = "probe-folder"
 	err := root.Mkdir(name, 0o700)
 	_ = root.Remove(name) // Otherwise the next try removes it.

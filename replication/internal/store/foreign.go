@@ -42,7 +42,8 @@ type owner struct {
 	foreign *atomic.Pointer[error]
 
 	mu sync.Mutex
-	// inherited is the manifest from which the node has started, until one with id has replaced it.
+	// inherited is the manifest from which the node has started, until one with id has replaced it. It counts only in
+	// the directory of the start, because a later journal elsewhere can have the same manifest.
 	inherited []byte
 	// checked describes the manifest's file just before the last check that found id in it, or is nil.
 	checked fs.FileInfo
@@ -91,7 +92,7 @@ func (o *owner) check() error {
 	case found.Writer == o.id:
 		o.inherited, o.checked = nil, file
 		o.foreign.Store(nil)
-	case err == nil && (value == nil || bytes.Equal(value, o.inherited)):
+	case err == nil && (value == nil || (bytes.Equal(value, o.inherited) && !o.held.HasLeftPath())):
 		o.foreign.Store(nil)
 	case o.foreign.Load() == nil:
 		o.onForeign()
@@ -102,6 +103,14 @@ func (o *owner) check() error {
 		return *err
 	}
 	return nil
+}
+
+// leaveDir closes the held directory.
+func (o *owner) leaveDir() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.inherited = nil
+	o.held.Release()
 }
 
 // checkIfChanged is like check, but it does not read a manifest again that looks unchanged. A takeover opens dozens

@@ -187,6 +187,54 @@ func TestWaitForUnsavedLocksOutlastsARestart(t *testing.T) {
 	}
 }
 
+// A grant does not change the manifest, so an older copy can have the same one as the real data.
+func TestNodeThatCannotWriteToAnOlderCopyLeavesItsRealDataUntouched(t *testing.T) {
+	t.Parallel()
+	type act = func(t *testing.T, path func(string) string)
+	mount := func(t *testing.T, path func(string) string) { mountOver(t, path, "real") }
+	remove := func(t *testing.T, path func(string) string) { must(t, os.RemoveAll(path("old"))) }
+
+	for name, acts := range map[string][]act{"kept": {mount}, "deleted later": {mount, remove}, "deleted first": {remove, mount}} {
+		for mode := range siteModes {
+			hosttest.BubbleRun(t, name+"/"+mode, func(t *testing.T) {
+				s := newSite(t, mode)
+				s.serve("real")
+				s.acquire("first")
+				s.each(func(t *testing.T, path func(string) string) { copyDir(t, path("real"), path("old")) })
+				s.acquire("last")
+				s.kill()
+				before := make(map[string]map[string]string)
+				s.each(func(t *testing.T, path func(string) string) {
+					before[path("real")] = contentOf(t, path("real"))
+					// The manifest's odd size makes the node replace it, which the obstacle prevents even for root.
+					must(t, os.WriteFile(path("old/manifest"), []byte(before[path("real")]["/manifest"]+"\x00"), 0o600))
+					must(t, os.MkdirAll(path("old/manifest.new/obstacle"), 0o700))
+					mountOver(t, path, "old")
+				})
+
+				s.start("mount")
+				for _, act := range acts {
+					time.Sleep(3 * time.Second)
+					s.each(act)
+				}
+				time.Sleep(3 * time.Second)
+				s.stop()
+				s.each(func(t *testing.T, path func(string) string) {
+					after := contentOf(t, path("real"))
+					if delete(after, "/unsaved-locks"); !maps.Equal(after, before[path("real")]) {
+						t.Error("the node has changed the data")
+					}
+				})
+				for _, n := range s.nodes {
+					if _, err := n.Storage.Load(t.Context(), "state"); !errors.Is(err, fs.ErrNotExist) {
+						t.Errorf("the node has written a state file, or its storage returned %v", err)
+					}
+				}
+			})
+		}
+	}
+}
+
 func TestRunningNodeRepairsItsOwnDamagedManifest(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {

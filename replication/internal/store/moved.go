@@ -137,7 +137,7 @@ func (r *Recorder) returnToPath() {
 		zap.String("directory", r.dir.Path("")))
 	r.closeFiles()
 	r.manifest.recreate(func() {
-		r.held.Release()
+		r.owner.leaveDir()
 		r.barQuorumLog()
 	})
 	r.onDisk = true
@@ -183,6 +183,6 @@ func (r *Recorder) barQuorumLog() {
 func (r *Recorder) ReleaseDir() {
 	defer r.lockFiles()()
 	if r.held != nil {
-		r.held.Release()
+		r.owner.leaveDir()
 	}
 }
