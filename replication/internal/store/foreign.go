@@ -105,11 +105,13 @@ func (o *owner) check() error {
 	return nil
 }
 
-// leaveDir closes the held directory.
-func (o *owner) leaveDir() {
+// releaseDir closes the held directory. If that has left the path, the inherited manifest no longer counts.
+func (o *owner) releaseDir() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.inherited = nil
+	if o.held.HasLeftPath() {
+		o.inherited = nil
+	}
 	o.held.Release()
 }
 

@@ -187,6 +187,35 @@ func TestWaitForUnsavedLocksOutlastsARestart(t *testing.T) {
 	}
 }
 
+// freezeManifest copies a manifest, and keeps even root from changing the copy. Its odd size makes a node replace the
+// file, which the obstacle prevents.
+func freezeManifest(t *testing.T, from, to string) {
+	t.Helper()
+	must(t, os.WriteFile(filepath.Join(to, "manifest"), []byte(contentOf(t, from)["/manifest"]+"\x00"), 0o600))
+	must(t, os.MkdirAll(filepath.Join(to, "manifest.new", "obstacle"), 0o700))
+}
+
+func TestNodeThatCannotWriteItsManifestStoresItsLastGrantsAtItsStop(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		s := newSite(t, "private")
+		n := s.nodes[0]
+		n.Options.Monitor = &replication.Monitor{"job": time.Hour}
+		s.serve("data")
+		s.stop()
+		s.each(func(t *testing.T, path func(string) string) { freezeManifest(t, path("data"), path("data")) })
+
+		s.start("data")
+		time.Sleep(3 * time.Second)
+		before := n.Storage.Get("last-grants")
+		s.acquire("job")
+		s.stop()
+		if n.Storage.Get("last-grants") == before {
+			t.Error("the grant is not stored")
+		}
+	})
+}
+
 // A grant does not change the manifest, so an older copy can have the same one as the real data.
 func TestNodeThatCannotWriteToAnOlderCopyLeavesItsRealDataUntouched(t *testing.T) {
 	t.Parallel()
@@ -206,9 +235,7 @@ func TestNodeThatCannotWriteToAnOlderCopyLeavesItsRealDataUntouched(t *testing.T
 				before := make(map[string]map[string]string)
 				s.each(func(t *testing.T, path func(string) string) {
 					before[path("real")] = contentOf(t, path("real"))
-					// The manifest's odd size makes the node replace it, which the obstacle prevents even for root.
-					must(t, os.WriteFile(path("old/manifest"), []byte(before[path("real")]["/manifest"]+"\x00"), 0o600))
-					must(t, os.MkdirAll(path("old/manifest.new/obstacle"), 0o700))
+					freezeManifest(t, path("real"), path("old"))
 					mountOver(t, path, "old")
 				})
 

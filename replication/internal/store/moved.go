@@ -137,7 +137,7 @@ func (r *Recorder) returnToPath() {
 		zap.String("directory", r.dir.Path("")))
 	r.closeFiles()
 	r.manifest.recreate(func() {
-		r.owner.leaveDir()
+		r.owner.releaseDir()
 		r.barQuorumLog()
 	})
 	r.onDisk = true
@@ -183,6 +183,6 @@ func (r *Recorder) barQuorumLog() {
 func (r *Recorder) ReleaseDir() {
 	defer r.lockFiles()()
 	if r.held != nil {
-		r.owner.leaveDir()
+		r.owner.releaseDir()
 	}
 }
