@@ -189,7 +189,8 @@ func (d *HeldDir) Release() {
 type Whereabouts uint8
 
 const (
-	// AtPath means that the path still leads to it, as far as the system tells.
+	// AtPath means that the path still leads to it, as far as the system tells. Until the marker is open, it means only
+	// that the directory is not deleted.
 	AtPath Whereabouts = iota
 	// Renamed means that it has another path, and its own leads to no marker.
 	Renamed
@@ -203,8 +204,7 @@ func (d *HeldDir) Locate() Whereabouts {
 	root, marker := d.root, d.open[d.marker]
 	d.mu.Unlock()
 	if marker == nil {
-		// Nothing tells a copy from other data yet, so the holder waits for a write of the marker. In a deleted
-		// directory that never succeeds.
+		// Only the marker tells a copy from other data, so the verdict waits for it. A deleted directory never gets one.
 		if root != nil && d.HasLeftPath() && isDeleted(root) {
 			return Gone
 		}
